@@ -2,7 +2,7 @@
  * Goal: after a power failure at any moment, important files are complete or unchanged. Method: record the real system
  * calls, replay them up to each one on a disk that loses unsynced data, and read the files there.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { expectWholeOrAsBefore } from "../../test/support/power-failures.ts";
@@ -20,6 +20,7 @@ import { writeFileDurably } from "./durable-file.ts";
 import { GroupMemory } from "./group-memory.ts";
 import { nextGeneration } from "./life-file.ts";
 import { membersAfterChanges, PeerKeys } from "./peer-keys.ts";
+import { whileFailing } from "./test-failing.ts";
 import { evidenceFilesIn, keepEvidence } from "./evidence-folder.ts";
 
 const text = (path: string): string | undefined =>
@@ -146,3 +147,20 @@ describe.runIf(process.platform !== "win32")("a power failure at any system call
     }
   });
 });
+
+test.runIf(process.platform !== "win32")(
+  "a share that can't sync folders takes files and backups, but no agent",
+  () => {
+    const folder = temporaryFolder();
+    const path = (name: string): string => join(folder, name);
+    whileFailing("fsyncSync", "EINVAL", () => {
+      writeFileDurably(path("file"), "text", 0o600);
+      write(path("backup"), sample(1));
+      expect(() => createDataFolder(path("agent"), { agent: "a" })).toThrow("EINVAL");
+    });
+    expect(readdirSync(folder).toSorted()).toEqual(["backup", "file"]);
+    expect(() => whileFailing("fsyncSync", "EIO", () => writeFileDurably(path("file"), "", 0o600))).toThrow(
+      "EIO",
+    );
+  },
+);

@@ -41,8 +41,17 @@ export function makeFolderDurably(path: string, mode?: number): void {
   for (let made = resolve(path); made.length >= first.length; made = dirname(made)) syncFolder(dirname(made));
 }
 
-/** Makes the names in a folder durable. Windows has no such call and does not need it. */
+/** Makes the names in a folder durable, where the file system can: some shares, good enough for backups and keys, lack the call. */
 export function syncFolder(path: string): void {
+  try {
+    syncFolderStrictly(path);
+  } catch (error) {
+    if (!["EINVAL", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+  }
+}
+
+/** Also throws if the file system lacks the call. Windows has no such call and does not need it. */
+export function syncFolderStrictly(path: string): void {
   if (process.platform === "win32") return;
   const folder = openSync(path, "r");
   try {

@@ -37,7 +37,7 @@ import { setTimeout } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { denied, isDenial } from "./access.ts";
-import { syncFolder, writeSynced } from "./durable-file.ts";
+import { syncFolderStrictly, writeSynced } from "./durable-file.ts";
 import {
   describeSelf,
   hasOpen,
@@ -318,7 +318,8 @@ async function link(folder: string, owner: Owner, free: number): Promise<number>
       const number = last + 1;
       if (linkOnce(temporary, ownerPath(folder, number))) {
         if (newestIn(folder) === number) {
-          syncFolder(folder);
+          // This also keeps agents off file systems that could forget their promises.
+          syncFolderStrictly(folder);
           return number;
         }
         unlinkSync(ownerPath(folder, number));
