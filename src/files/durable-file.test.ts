@@ -20,6 +20,7 @@ import { writeFileDurably } from "./durable-file.ts";
 import { GroupMemory } from "./group-memory.ts";
 import { nextGeneration } from "./life-file.ts";
 import { membersAfterChanges, PeerKeys } from "./peer-keys.ts";
+import { createSigningKey, readSigningKey } from "./signing-key.ts";
 import { whileFailing } from "./test-failing.ts";
 import { evidenceFilesIn, keepEvidence } from "./evidence-folder.ts";
 
@@ -82,6 +83,14 @@ describe.runIf(process.platform !== "win32")("a power failure at any system call
       });
     const few = sample(4, { pieceBytes: 400 });
     await expectWholeOrAsBefore({ work: (folder) => write(path(folder), few), found });
+  });
+
+  test("a signing key is created", async () => {
+    const path = (folder: string): string => join(folder, "key");
+    await expectWholeOrAsBefore({
+      work: (folder) => createSigningKey(path(folder)),
+      found: (folder) => existsSync(path(folder)) && readSigningKey(path(folder)).publicKey,
+    });
   });
 
   test("a proof against a member is stored", async () => {

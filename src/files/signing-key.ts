@@ -1,8 +1,11 @@
 /** The file with which a client signs statements and ballots: an Ed25519 private key, as PEM. */
-import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from "node:crypto";
-import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { readFileSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
 import { badOption } from "../core/arguments.ts";
 import { rawPublicKey, type Signer } from "../platform/cryptography.ts";
+import { renameNew } from "./backup/backup-writer.ts";
+import { syncFolder, writeSynced } from "./durable-file.ts";
 
 /** Throws `BAD_OPTION`. */
 export function readSigningKey(path: string): Signer {
@@ -24,18 +27,15 @@ export function readSigningKey(path: string): Signer {
   }
 }
 
-/** Fails if the file exists. */
+/** Fails if the file exists. The key gets its name once it is complete: the next attempt would take an empty file for a damaged key. */
 export function createSigningKey(path: string): void {
   const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-  const file = openSync(path, "wx", 0o600);
+  const temporary = `${path}.part-${randomBytes(4).toString("hex")}`;
   try {
-    writeFileSync(file, pem);
-    fsyncSync(file);
-  } catch (error) {
-    // On a full disk. The next attempt would take the empty file for a damaged key.
-    rmSync(path);
-    throw error;
+    writeSynced(temporary, pem.toString(), 0o600);
+    renameNew(temporary, path);
   } finally {
-    closeSync(file);
+    rmSync(temporary, { force: true });
   }
+  syncFolder(dirname(path));
 }

@@ -131,7 +131,7 @@ export class BackupWriter {
 }
 
 /** Renames atomically, and never replaces another file. */
-function renameNew(from: string, to: string): void {
+export function renameNew(from: string, to: string): void {
   try {
     linkSync(from, to);
   } catch (error) {
