@@ -1,11 +1,13 @@
 /** Writes small files atomically: after a power failure they are either complete or absent. */
 import {
   closeSync,
+  existsSync,
   fdatasyncSync,
   fsyncSync,
   mkdirSync,
   openSync,
   renameSync,
+  statSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
@@ -34,11 +36,22 @@ export function writeSynced(path: string, text: string, mode: number): void {
   }
 }
 
-/** Creates a folder and its missing parents, and makes all their names durable. */
-export function makeFolderDurably(path: string, mode?: number): void {
-  const first = mkdirSync(resolve(path), { recursive: true, mode });
-  if (first === undefined) return;
-  for (let made = resolve(path); made.length >= first.length; made = dirname(made)) syncFolder(dirname(made));
+/**
+ * Creates a folder and its missing parents, and makes all their names durable. Returns the first that it created.
+ * Not with `recursive`, which reports a read-only disk, a used-up quota and a failed disk as `ENOENT`.
+ */
+export function makeFolderDurably(path: string, mode?: number): string | undefined {
+  const [folder, parent] = [resolve(path), resolve(path, "..")];
+  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() === true) return undefined;
+  const first = parent === folder || existsSync(parent) ? undefined : makeFolderDurably(parent, mode);
+  try {
+    mkdirSync(folder, { mode });
+  } catch (error) {
+    // Another process may have been faster.
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST" || !statSync(folder).isDirectory()) throw error;
+  }
+  syncFolder(parent);
+  return first ?? folder;
 }
 
 /** Makes the names in a folder durable, where the file system can: some shares, good enough for backups and keys, lack the call. */

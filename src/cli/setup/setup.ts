@@ -5,7 +5,6 @@ import {
   existsSync,
   lchownSync,
   lstatSync,
-  mkdirSync,
   readFileSync,
   realpathSync,
   rmSync,
@@ -14,7 +13,7 @@ import {
 import { dirname, resolve } from "node:path";
 import { Argument, type Command, Option } from "commander";
 
-import { renameDurably, writeSynced } from "../../files/durable-file.ts";
+import { makeFolderDurably, renameDurably, writeSynced } from "../../files/durable-file.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
 import { newCommand } from "../options.ts";
@@ -118,7 +117,7 @@ export function checkWritable(path: string): void {
 /** Keeps the file's permissions, its owner, and a link to it. What root creates goes to the folder's owner. */
 export function write(path: string, text: string | undefined): void {
   if (text === undefined) return rmSync(path, { force: true });
-  const made = mkdirSync(resolve(path, ".."), { recursive: true });
+  const made = makeFolderDurably(dirname(path));
   const isNew = !existsSync(path);
   const file = isNew ? resolve(path) : realpathSync(path);
   const { uid, gid, mode } = statSync(isNew ? dirname(made ?? path) : file);
