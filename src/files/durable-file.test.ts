@@ -173,3 +173,11 @@ test.runIf(process.platform !== "win32")(
     );
   },
 );
+
+test("a file that is mounted by itself stays, with no copy beside it", () => {
+  const folder = temporaryFolder();
+  const replace = (): void => writeFileDurably(join(folder, "file"), "text", 0o600);
+  replace();
+  expect(() => whileFailing("renameSync", "EBUSY", replace)).toThrow("is a mount point");
+  expect(readdirSync(folder)).toEqual(["file"]);
+});

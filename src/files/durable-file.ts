@@ -7,11 +7,13 @@ import {
   mkdirSync,
   openSync,
   renameSync,
+  rmSync,
   statSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { notDone } from "../core/errors.ts";
 
 /** Writes a temporary file, syncs it, renames it, and syncs the folder. */
 export function writeFileDurably(path: string, text: string, mode: number, temporary = `${path}.new`): void {
@@ -19,9 +21,16 @@ export function writeFileDurably(path: string, text: string, mode: number, tempo
   renameDurably(temporary, path);
 }
 
-/** Gives a synced file its name, in the same folder. */
+/** Gives a synced file its name, in the same folder. Throws `DENIED` if `path` is mounted by itself, as in many containers. */
 export function renameDurably(temporary: string, path: string): void {
-  renameSync(temporary, path);
+  try {
+    renameSync(temporary, path);
+  } catch (error) {
+    if (!["EBUSY", "EXDEV"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    rmSync(temporary, { force: true });
+    const hint = "Mount its folder instead, or run this where the file comes from.";
+    throw notDone("DENIED", `${path} can't be replaced: it is a mount point, or in use.`, hint, error);
+  }
   syncFolder(dirname(path));
 }
 
