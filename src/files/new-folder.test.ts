@@ -16,6 +16,7 @@ import { failure, temporaryFolder } from "../../test/support/runtime.ts";
 import type { QuorateError } from "../core/errors.ts";
 import { createDataFolder, readIdentity, readKey, requireJournal } from "./data-folder.ts";
 import { NewFolder } from "./new-folder.ts";
+import { whileFailing } from "./test-failing.ts";
 
 const create = (path: string): unknown => createDataFolder(path, { agent: "a" });
 
@@ -106,3 +107,11 @@ test.each<[string, (path: string) => unknown]>([
   expect(hint).not.toContain("remove");
   expect(readFileSync(join(path, "key.pem"))).toEqual(key);
 });
+
+test.runIf(process.platform !== "win32")(
+  "a file system without permissions is not blamed on the folder's owner",
+  () => {
+    const path = temporaryFolder();
+    expect(() => whileFailing("chmodSync", "EPERM", () => create(path))).toThrow("can't be used: EPERM");
+  },
+);

@@ -92,7 +92,10 @@ export class NewFolder {
       );
     makeFolderDurably(dirname(this.draft));
     mkdirSync(this.draft, { mode });
-    if (mode !== undefined && dirname(this.draft) === place) allowed(place, () => chmodSync(place, mode));
+    if (mode === undefined || dirname(this.draft) !== place) return;
+    // If the owner is refused, the cause is the file system.
+    if (statSync(place).uid === process.geteuid?.()) chmodSync(place, mode);
+    else allowed(place, () => chmodSync(place, mode));
   }
 
   /** Succeeds for only one of several concurrent creators. */

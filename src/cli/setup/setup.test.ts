@@ -50,7 +50,13 @@ test.skipIf(process.platform === "win32")("a file keeps permissions that the uma
 });
 
 test.runIf(process.platform !== "win32")("a file stays as it was if its permissions can't be kept", () => {
-  writeFileSync(path("settings"), "old");
+  writeFileSync(path("settings"), "old", { mode: 0o700 });
   expect(() => whileFailing("chmodSync", "EIO", () => write(path("settings"), "new"))).toThrow("EIO");
   expect(readFileSync(path("settings"), "utf8")).toBe("old");
+});
+
+test("a file system that refuses to change permissions takes a file that has the right ones", () => {
+  writeFileSync(path("private"), "old", { mode: 0o600 });
+  whileFailing("chmodSync", "EPERM", () => write(path("private"), "new"));
+  expect(readFileSync(path("private"), "utf8")).toBe("new");
 });

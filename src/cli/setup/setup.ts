@@ -128,7 +128,8 @@ export function write(path: string, text: string | undefined): void {
   // The file gets its name last: after a failure, the next run would find its text right and change nothing.
   const temporary = `${file}.quorate-new`;
   writeSynced(temporary, text, 0o600);
-  if (!isNew) chmodSync(temporary, mode);
+  // Some file systems give all files the same permissions, and refuse the call.
+  if (!isNew && statSync(temporary).mode !== mode) chmodSync(temporary, mode);
   giveAway(temporary);
   renameDurably(temporary, file);
 }
