@@ -1,7 +1,7 @@
 /** Goal: commands and agents tell the truth when a resource runs out. Method: real processes under the shell's limits. */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createConnection, type Socket } from "node:net";
 import { describe, expect, test } from "vitest";
 import { connect } from "../../src/index.ts";
@@ -24,6 +24,14 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     expect(await place.runProcess(pay, "", {}, after("PATH=/dev/null"))).toMatchObject({ code: 0 });
     expect(await place.run(pay)).toMatchObject({ code: 0 });
     expect(readFileSync("runs", "utf8")).toBe("\n");
+  });
+
+  test("up names the failed disk of an agent that ends just after its start", async () => {
+    await using place = new Workplace();
+    const fail = "(_, done) => setImmediate(done, Object.assign(new Error('no sync'), { code: 'EIO' }))";
+    writeFileSync("disk.cjs", `require("node:fs").fdatasync = ${fail};`);
+    const { code, stderr } = await place.runProcess(["up", "-d"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
+    expect([code, stderr]).toEqual([1, expect.stringContaining("agent_1: The disk failed")]);
   });
 
   test("a task that fits only partly into its file is not acknowledged", async () => {

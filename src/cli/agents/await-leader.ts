@@ -5,7 +5,7 @@ import { rowsOf } from "../cluster/agents-table.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
 import { openLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { type CommandFailure, refusal } from "../failure.ts";
+import { CommandFailure, refusal } from "../failure.ts";
 import { agentPlaces } from "../places.ts";
 import { names } from "../../client/diagnosis/findings.ts";
 import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
@@ -34,10 +34,20 @@ export async function awaitLeader(
   try {
     return await servingLeader(running.folder, leaderlessMsMax, context);
   } catch (error) {
-    const isLate = error instanceof QuorateError && ["NO_QUORUM", "TIMEOUT"].includes(error.code);
-    if (!isLate || context.interrupts.aborted) throw error;
+    if (!(error instanceof QuorateError) || context.interrupts.aborted) throw error;
+    if (error.code === "CANNOT_CONNECT") throw (await reportedFailure(running)) ?? error;
+    if (!["NO_QUORUM", "TIMEOUT"].includes(error.code)) throw error;
     return explained(running, performance.now() - sinceMs);
   }
+}
+
+/** Stops the agents. One that failed just after its start has then said why, which tells more than our lost connection. */
+async function reportedFailure({ cluster }: RunningCluster): Promise<CommandFailure | undefined> {
+  await cluster.stop();
+  for (const { id, failure, listeningAtMs } of cluster.agents)
+    if (failure !== undefined && listeningAtMs > 0)
+      return new CommandFailure({ ...failure, message: `${id}: ${failure.message}` });
+  return undefined;
 }
 
 /** The leader, once it has answered a linearizable read. */
