@@ -3,6 +3,7 @@ import { symlinkSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../test/support/runtime.ts";
 import { denied, isPresent } from "./access.ts";
+import { listenError } from "./port-holder.ts";
 
 test.runIf(process.platform !== "win32")("chown gets a plain uid for a user that /etc/passwd lacks", () => {
   const folder = temporaryFolder();
@@ -31,3 +32,8 @@ test.runIf(process.platform !== "win32")(
       expect(() => isPresent(path)).toThrow(expect.objectContaining({ code: "DENIED", outcome: "notDone" }));
   },
 );
+
+test("a socket that finds no room on the disk is not blamed on a host's name", () => {
+  const cause = Object.assign(new Error("listen ENOSPC"), { code: "ENOSPC" });
+  expect(listenError(cause, "data/agent.sock", "").code).toBe("DISK_FULL");
+});

@@ -1,6 +1,7 @@
 /** Finds the process that uses a local port, for error messages. */
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { readFileSync, readdirSync, readlinkSync } from "node:fs";
+import { unusable } from "./access.ts";
 
 export interface SeenProcess {
   readonly pid: number;
@@ -60,7 +61,7 @@ function holderOf(what: string): string {
   return holder === undefined ? "another program" : `process ${holder.pid} (${holder.name})`;
 }
 
-/** Translates a failure to listen on `what` into `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`. */
+/** Translates a failure to listen on `what` into `ADDRESS_IN_USE`, `DENIED`, `DISK_FULL` or `BAD_OPTION`. */
 export function listenError(cause: NodeJS.ErrnoException, what: string, hint: string): QuorateError {
   if (cause.code === "EADDRINUSE") {
     return notDone(
@@ -78,6 +79,8 @@ export function listenError(cause: NodeJS.ErrnoException, what: string, hint: st
       cause,
     );
   }
+  // The file of a Unix socket needs a working disk.
+  if (["ENOSPC", "EIO"].includes(cause.code ?? "")) return unusable(what, cause) as QuorateError;
   return notDone(
     "BAD_OPTION",
     `It is not possible to listen on ${what}: ${cause.message}.`,
