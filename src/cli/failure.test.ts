@@ -67,6 +67,7 @@ describe("what an error looks like", () => {
     expect(shown(full)).toBe("✖ The disk is full.  ENOSPC\n  Make room, or name a folder on another disk.\n");
     const quota = Object.assign(new Error("unknown"), { code: "UNKNOWN", errno: -constants.errno.EDQUOT });
     expect(shown(quota)).toContain("The disk quota is used up.  EDQUOT");
+    expect(shown(Object.assign(quota, { errno: -constants.errno.ESTALE }))).toContain("The disk failed.");
     const missing = Object.assign(new Error("ENOENT"), { code: "ENOENT", path: "d.jsonl" });
     expect(shown(missing)).toContain("There is no such file or folder: d.jsonl");
     const removed = Object.assign(new Error("ENOENT"), { code: "ENOENT", syscall: "uv_cwd" });

@@ -5,7 +5,7 @@
 import { CommanderError } from "commander";
 
 import { type ErrorOutcome, QuorateError } from "../core/errors.ts";
-import { denied, isOverQuota } from "../files/access.ts";
+import { denied, diskCodeOf } from "../files/access.ts";
 import type { Environment, Printer } from "./terminal/printer.ts";
 
 /** `quorate --help` and `docs/cli.md` say what they mean. */
@@ -143,6 +143,7 @@ const systemErrors: Readonly<Record<string, readonly [what: string, hint: string
   EACCES: ["Permission denied", "Check who owns it and what its permissions are."],
   EPERM: ["Permission denied", "Check who owns it and what its permissions are."],
   EROFS: ["That file system is read-only", "Name a folder that can be written to."],
+  ENOTSUP: ["That file system can't do what is needed", "Name a folder on a local disk."],
   EISDIR: ["That is a folder, and a file is needed", "Name a file."],
   ENOTDIR: ["A part of that path is a file, not a folder", "Check the path."],
   ENXIO: ["That is a socket or a device, and a file is needed", "Name a file."],
@@ -162,8 +163,8 @@ const systemErrors: Readonly<Record<string, readonly [what: string, hint: string
 
 function fromSystem(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
-  const { code: given, path, syscall } = error as NodeJS.ErrnoException;
-  const code = isOverQuota(error) ? "EDQUOT" : given;
+  const { path, syscall } = error as NodeJS.ErrnoException;
+  const code = diskCodeOf(error);
   if (code === "ENOENT" && syscall === "uv_cwd")
     return refusal(code, "The current folder was removed.", "Change to another one.").failure;
   const known = code === undefined ? undefined : systemErrors[code];

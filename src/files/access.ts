@@ -63,9 +63,13 @@ export function denied(path: string, cause: unknown): QuorateError {
   return notDone("DENIED", message, hint, cause);
 }
 
-/** Node has no code for this error: it says `UNKNOWN`, or `Unknown system error -122`. */
-export function isOverQuota({ code, errno }: NodeJS.ErrnoException): boolean {
-  return code === "EDQUOT" || errno === -constants.errno.EDQUOT;
+/**
+ * Node has no code for some errors of disks: it says `UNKNOWN`, or `Unknown system error -122`. Except for a used-up quota, those count
+ * as `EIO`: a stale handle or a damaged file system is no bug of ours.
+ */
+export function diskCodeOf({ code, errno }: NodeJS.ErrnoException): string | undefined {
+  if (errno === undefined || !/^unknown/i.test(code ?? "")) return code;
+  return errno === -constants.errno.EDQUOT ? "EDQUOT" : "EIO";
 }
 
 const hints: Readonly<Record<string, string>> = {
@@ -80,7 +84,7 @@ const hints: Readonly<Record<string, string>> = {
 export function unusable(path: string, cause: unknown): unknown {
   const error = cause as NodeJS.ErrnoException;
   if (cause instanceof QuorateError || typeof error.code !== "string") return cause;
-  if (error.code === "ENOSPC" || isOverQuota(error)) {
+  if (error.code === "ENOSPC" || diskCodeOf(error) === "EDQUOT") {
     return notDone(
       "DISK_FULL",
       `There is no room left for ${path}.`,

@@ -25,7 +25,7 @@ import {
 import { join } from "node:path";
 import { assert } from "../core/assert.ts";
 import { DiskError, type Disk, type DiskFile } from "../journal/disk.ts";
-import { isOverQuota } from "./access.ts";
+import { diskCodeOf } from "./access.ts";
 import { SyncTimes } from "./sync-times.ts";
 import { writeAll } from "./durable-file.ts";
 
@@ -237,15 +237,11 @@ function attempt<T>(action: () => T): T {
   }
 }
 
-/** Errors for which Node has no code (a stale handle, a damaged file system) count as `EIO`: they are no bugs of ours. */
 export function diskError(cause: unknown): DiskError {
   const error = cause as NodeJS.ErrnoException;
-  let { code = "EIO", message } = error;
-  if (/^unknown/i.test(code)) {
-    const isQuota = isOverQuota(error);
-    code = isQuota ? "EDQUOT" : "EIO";
-    message = `${code}: ${isQuota ? "disk quota exceeded" : `system error ${error.errno}`}, ${error.syscall}`;
-  }
+  const code = diskCodeOf(error) ?? "EIO";
+  const what = code === "EDQUOT" ? "disk quota exceeded" : `system error ${error.errno}`;
+  const message = code === (error.code ?? code) ? error.message : `${code}: ${what}, ${error.syscall}`;
   // With the path, a denial names the file's owner instead of the folder's.
   return Object.assign(new DiskError(code, message, { cause }), { path: error.path });
 }
