@@ -191,6 +191,7 @@ function drawGroup(seed: number, choices: ByzantineChoices): ByzantineGroup {
       applyBytesMax: prng.pick([100, 1000, 100_000]),
       logKeptBytesMax: prng.pick([1, 500, 100_000]),
       logTailBytesMax: prng.pick([1, 500, 100_000]),
+      ...(seed % 5 === 0 && { uncommittedBytesMax: 1000 }),
     },
     delayMicros: prng.pick([100, 100, 500, 500, 3000, 3000, 60_000]),
     applyMicros: prng.pick([1, 1, 1000, 20_000]),
