@@ -1,7 +1,8 @@
 /** Fetches a backup from an agent, verifies it, and stores it in a file atomically. */
 import type { AnyStateMachine } from "../core/machine.ts";
 import { readBackup, type BackupReport } from "../files/backup/backup-file.ts";
-import { BackupWriter, refuseExisting } from "../files/backup/backup-writer.ts";
+import { BackupWriter } from "../files/backup/backup-writer.ts";
+import { refuseExisting } from "../files/durable-file.ts";
 import type { ProgressListener } from "../files/backup/progress.ts";
 import { RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
 

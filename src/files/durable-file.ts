@@ -4,21 +4,50 @@ import {
   existsSync,
   fdatasyncSync,
   fsyncSync,
+  linkSync,
   mkdirSync,
   openSync,
   renameSync,
   rmSync,
   statSync,
+  unlinkSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { notDone } from "../core/errors.ts";
+import { notDone, type QuorateError } from "../core/errors.ts";
 
 /** Writes a temporary file, syncs it, renames it, and syncs the folder. */
 export function writeFileDurably(path: string, text: string, mode: number, temporary = `${path}.new`): void {
   writeSynced(temporary, text, mode);
   renameDurably(temporary, path);
+}
+
+/** Renames atomically, and never replaces another file. */
+export function renameNew(from: string, to: string): void {
+  try {
+    linkSync(from, to);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") throw exists(to);
+    // Some file systems have no hard links. There, a file created between these two calls would be lost.
+    refuseExisting(to);
+    renameSync(from, to);
+    return;
+  }
+  unlinkSync(from);
+}
+
+/** Throws `DATA_EXISTS` if `path` exists. */
+export function refuseExisting(path: string): void {
+  if (existsSync(path)) throw exists(path);
+}
+
+function exists(path: string): QuorateError {
+  return notDone(
+    "DATA_EXISTS",
+    `There is something at ${path} already.`,
+    "Name another file, or replace that one with --force. Nothing was changed.",
+  );
 }
 
 /** Gives a synced file its name, in the same folder. Throws `DENIED` if `path` is mounted by itself, as in many containers. */

@@ -4,8 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { badOption } from "../core/arguments.ts";
 import { rawPublicKey, type Signer } from "../platform/cryptography.ts";
-import { renameNew } from "./backup/backup-writer.ts";
-import { syncFolder, writeSynced } from "./durable-file.ts";
+import { renameNew, syncFolder, writeSynced } from "./durable-file.ts";
 
 /** Throws `BAD_OPTION`. */
 export function readSigningKey(path: string): Signer {

@@ -4,8 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
-import { refuseExisting } from "../../files/backup/backup-writer.ts";
-import { makeFolderDurably, writeFileDurably } from "../../files/durable-file.ts";
+import { makeFolderDurably, refuseExisting, writeFileDurably } from "../../files/durable-file.ts";
 import { Authority } from "../../net/tls/authority.ts";
 import {
   authoritiesIn,

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 
 import { groupDefault } from "../../core/ids.ts";
 import type { Call } from "../../faces/options.ts";
-import { refuseExisting } from "../../files/backup/backup-writer.ts";
+import { refuseExisting } from "../../files/durable-file.ts";
 import { findDataFolder } from "../../client/find-socket.ts";
 import { signersInCertificate, verifyCertificate } from "../../agent/proofs/certificate.ts";
 import { type CertificateVerdict } from "../../proofs/decisions.ts";

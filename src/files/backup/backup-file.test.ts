@@ -7,7 +7,8 @@ import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { mapMachine } from "../../state/index.ts";
 import { openBackup, readBackup, type BackupReport } from "./backup-file.ts";
-import { BackupWriter, refuseExisting } from "./backup-writer.ts";
+import { refuseExisting } from "../durable-file.ts";
+import { BackupWriter } from "./backup-writer.ts";
 import type { ProgressListener } from "./progress.ts";
 import { sample, write } from "./test-backups.ts";
 

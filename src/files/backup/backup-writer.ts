@@ -7,13 +7,11 @@ import {
   closeSync,
   existsSync,
   fdatasyncSync,
-  linkSync,
   openSync,
   realpathSync,
   renameSync,
   rmSync,
   statSync,
-  unlinkSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -29,12 +27,7 @@ import {
 import type { SnapshotPiece } from "../../journal/snapshot-reader.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { unusable } from "../access.ts";
-import { syncFolder } from "../durable-file.ts";
-
-/** Throws `DATA_EXISTS` if `path` exists. */
-export function refuseExisting(path: string): void {
-  if (existsSync(path)) throw exists(path);
-}
+import { renameNew, syncFolder } from "../durable-file.ts";
 
 /** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */
 export function fileBehind(path: string): string {
@@ -130,32 +123,10 @@ export class BackupWriter {
   }
 }
 
-/** Renames atomically, and never replaces another file. */
-export function renameNew(from: string, to: string): void {
-  try {
-    linkSync(from, to);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EEXIST") throw exists(to);
-    // Some file systems have no hard links. There, a file created between these two calls would be lost.
-    refuseExisting(to);
-    renameSync(from, to);
-    return;
-  }
-  unlinkSync(from);
-}
-
 function damagedOnTheWay(part: string): QuorateError {
   return notDone(
     "DATA_CORRUPT",
     `The snapshot from the agent is damaged. ${part} does not pass its check.`,
     "Run the backup again, perhaps with another agent. No file was written.",
-  );
-}
-
-function exists(path: string): QuorateError {
-  return notDone(
-    "DATA_EXISTS",
-    `There is something at ${path} already.`,
-    "Name another file, or replace that one with --force. Nothing was changed.",
   );
 }
