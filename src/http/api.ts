@@ -66,10 +66,11 @@ export async function answer(
       route.method === "GET"
         ? undefined
         : checkedBody(route.body, await readBody(request, route.body === undefined));
-    // While this agent stood still, the client may have left, and acquired and released at another one. Node reads the end of a
-    // connection one poll after the request.
-    if (acquires(route)) await nextPoll();
-    if (mayWait(route, request, query) && !closeOnHalfClose(response)) return;
+    const canWait = mayWait(route, request, query);
+    // While this agent stood still, the client may have left, and acquired and released at another one. And a new connection may have
+    // waited in the listen queue until its client gave up. Node reads the end of a connection one poll after the request.
+    if (acquires(route) || (canWait && request.socket.bytesWritten === 0)) await nextPoll();
+    if (canWait && !closeOnHalfClose(response)) return;
     const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
     const call = {

@@ -1,6 +1,7 @@
 /** Reads the body of a request as JSON. */
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage } from "node:http";
+import { setImmediate as afterPoll } from "node:timers/promises";
 
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
@@ -45,6 +46,8 @@ async function readPieces(request: IncomingMessage): Promise<Buffer> {
       };
       request.on("data", take).on("error", reject).on("end", resolve);
     });
+    // We are inside a poll. Leave it, so that the caller's wait for the next one shows whether the client has gone.
+    await afterPoll();
     return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
   } finally {
     unfinishedBytes -= length;

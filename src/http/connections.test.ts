@@ -112,6 +112,20 @@ test("a request acquires nothing if its client left before the agent read it", a
   expect(await agent.ask("GET", "/v1/leases/late")).toMatchObject({ holders: [] });
 });
 
+test.each([10, 200_000])(
+  "a write of %i bytes with a timeout is dropped if its client has left",
+  async (size) => {
+    const agent = await runningAgent();
+    await agent.ask("PUT", "/v1/map/earlier", 1);
+    const head = `host: localhost\r\ncontent-type: application/json\r\ncontent-length: ${size}`;
+    const { socket } = new Client(agent);
+    socket.end(`PUT /v1/map/late?timeout=5s HTTP/1.1\r\n${head}\r\n\r\n${"1".padEnd(size)}`);
+    await once(socket, "close");
+    await agent.ask("PUT", "/v1/map/later", 1);
+    expect(await agent.ask("GET", "/v1/map/late")).toMatchObject({ status: 404 });
+  },
+);
+
 test("a stream tells a proxy not to buffer it", async () => {
   const client = new Client(await runningAgent(), stream);
   await client.reads("text/event-stream");
