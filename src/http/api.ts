@@ -66,11 +66,8 @@ export async function answer(
       route.method === "GET"
         ? undefined
         : checkedBody(route.body, await readBody(request, route.body === undefined));
-    const canWait = mayWait(route, request, query);
-    // While this agent stood still, the client may have left, and acquired and released at another one. And a new connection may have
-    // waited in the listen queue until its client gave up. Node reads the end of a connection one poll after the request.
-    if (acquires(route) || (canWait && request.socket.bytesWritten === 0)) await nextPoll();
-    if (canWait && !closeOnHalfClose(response)) return;
+    if (mayHaveLeft(route, request, query)) await nextPoll();
+    if (mayWait(route, request, query) && !closeOnHalfClose(response)) return;
     const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
     const call = {
@@ -169,6 +166,18 @@ function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): vo
 
 function wantsStream(route: Route, { headers }: IncomingMessage): boolean {
   return route.stream !== undefined && headers.accept?.includes("text/event-stream") === true;
+}
+
+/** Whether we first look for the end of the connection. Node reads that one poll after the request. */
+function mayHaveLeft(
+  route: Route,
+  request: IncomingMessage,
+  query: Readonly<Record<string, unknown>>,
+): boolean {
+  // While this agent stood still, the client may have left, and acquired and released at another one.
+  if (acquires(route)) return true;
+  // A new connection may have waited in the listen queue until its client gave up.
+  return mayWait(route, request, query) && request.socket.bytesWritten === 0;
 }
 
 function acquires({ query = {} }: Route): boolean {
