@@ -199,9 +199,8 @@ export class Hosting {
       this.#disk?.close();
       this.#noteDecided();
       for (const hub of this.#hubs.values()) hub.close();
-      const { clock, scheduler } = this.#options;
       // Nobody can ask for our status any more, so only the log can say why we don't end.
-      const cancel = scheduler.at((clock.monotonic() + microsFromMs(limits.syncMsMax)) as Micros, () =>
+      const cancel = this.#after(limits.syncMsMax, () =>
         this.#log.warn(
           "this agent stops once its disk responds; kill -9 loses nothing that was acknowledged",
         ),
@@ -338,10 +337,14 @@ export class Hosting {
     }
   }
 
-  #noteDecidedLater(): void {
+  /** Returns a function that cancels the task. */
+  #after(ms: number, task: () => void): () => void {
     const { clock, scheduler } = this.#options;
-    const at = (clock.monotonic() + microsFromMs(decidedNotedMs)) as Micros;
-    scheduler.at(at, () => {
+    return scheduler.at((clock.monotonic() + microsFromMs(ms)) as Micros, task);
+  }
+
+  #noteDecidedLater(): void {
+    this.#after(decidedNotedMs, () => {
       if (this.#hasFailed || this.#closing !== undefined) return;
       this.#noteDecided();
       this.#noteDecidedLater();
