@@ -1,11 +1,12 @@
 /** Waits until the agents of a folder serve. If they elect no leader, says which members can't be reached from here. */
 import { groupDefault } from "../../core/ids.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { failureOf } from "../cluster/agent-process.ts";
 import { rowsOf } from "../cluster/agents-table.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
 import { openLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { CommandFailure, refusal } from "../failure.ts";
+import { type CommandFailure, refusal } from "../failure.ts";
 import { agentPlaces } from "../places.ts";
 import { names } from "../../client/diagnosis/findings.ts";
 import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
@@ -45,8 +46,7 @@ export async function awaitLeader(
 async function reportedFailure({ cluster }: RunningCluster): Promise<CommandFailure | undefined> {
   await cluster.stop();
   for (const { id, failure, listeningAtMs } of cluster.agents)
-    if (failure !== undefined && listeningAtMs > 0)
-      return new CommandFailure({ ...failure, message: `${id}: ${failure.message}` });
+    if (failure !== undefined && listeningAtMs > 0) return failureOf(id, failure);
   return undefined;
 }
 

@@ -231,7 +231,7 @@ export class AgentProcess {
     this.failure = failure;
     this.#ending = failure.message;
     this.#setState("down");
-    throw new CommandFailure({ ...failure, message: `${this.id}: ${failure.message}` });
+    throw failureOf(this.id, failure);
   }
 
   async #listening(child: ChildProcess): Promise<void> {
@@ -252,9 +252,9 @@ export class AgentProcess {
       `It did not start: ${this.#ending || "it took too long"}.`,
       `See its log: ${this.logFile}`,
     ).failure;
-    const failure = { ...this.failure, message: `${this.id}: ${this.failure.message}` };
+    const failure = failureOf(this.id, this.failure);
     await this.kill();
-    throw new CommandFailure(failure);
+    throw failure;
   }
 
   #heard(message: AgentReport): void {
@@ -296,4 +296,9 @@ function tell(child: ChildProcess, kind: ParentRequest): void {
 
 function endedBy(signal: NodeJS.Signals): string {
   return `killed by ${signal}`;
+}
+
+/** An agent's failure as that of our command. */
+export function failureOf(agent: string, failure: Failure): CommandFailure {
+  return new CommandFailure({ ...failure, message: `${agent}: ${failure.message}` });
 }
