@@ -7,6 +7,7 @@ import {
   linkSync,
   mkdirSync,
   openSync,
+  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -21,6 +22,13 @@ import { notDone, type QuorateError } from "../core/errors.ts";
 export function writeFileDurably(path: string, text: string, mode: number, temporary = `${path}.new`): void {
   writeSynced(temporary, text, mode);
   renameDurably(temporary, path);
+}
+
+/** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */
+export function fileBehind(path: string): string {
+  if (!existsSync(path)) return resolve(path);
+  if (statSync(path).isFile()) return realpathSync(path);
+  throw notDone("DATA_EXISTS", `${path} is not a regular file, so it can't be replaced.`, "Name a file.");
 }
 
 /** Renames atomically, and never replaces another file. */

@@ -3,18 +3,8 @@
  * temporary name until it is complete and durable.
  */
 import { randomBytes } from "node:crypto";
-import {
-  closeSync,
-  existsSync,
-  fdatasyncSync,
-  openSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { dirname, resolve } from "node:path";
+import { closeSync, fdatasyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import {
   encodeHeader,
@@ -27,14 +17,7 @@ import {
 import type { SnapshotPiece } from "../../journal/snapshot-reader.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { unusable } from "../access.ts";
-import { renameNew, syncFolder } from "../durable-file.ts";
-
-/** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */
-export function fileBehind(path: string): string {
-  if (!existsSync(path)) return resolve(path);
-  if (statSync(path).isFile()) return realpathSync(path);
-  throw notDone("DATA_EXISTS", `${path} is not a regular file, so it can't be replaced.`, "Name a file.");
-}
+import { fileBehind, renameNew, syncFolder } from "../durable-file.ts";
 
 /** Writes a backup piece by piece. After any error, `discard` removes all traces. */
 export class BackupWriter {
