@@ -241,7 +241,8 @@ export function diskError(cause: unknown): DiskError {
   const error = cause as NodeJS.ErrnoException;
   const code = diskCodeOf(error) ?? "EIO";
   const what = code === "EDQUOT" ? "disk quota exceeded" : `system error ${error.errno}`;
-  const message = code === (error.code ?? code) ? error.message : `${code}: ${what}, ${error.syscall}`;
+  const isRenamed = error.code !== undefined && error.code !== code;
+  const message = isRenamed ? `${code}: ${what}, ${error.syscall}` : error.message;
   // With the path, a denial names the file's owner instead of the folder's.
   return Object.assign(new DiskError(code, message, { cause }), { path: error.path });
 }
