@@ -66,8 +66,9 @@ export async function answer(
       route.method === "GET"
         ? undefined
         : checkedBody(route.body, await readBody(request, route.body === undefined));
-    if (mayHaveLeft(route, request, query)) await nextPoll();
-    if (mayWait(route, request, query) && !closeOnHalfClose(response)) return;
+    const canWait = mayWait(route, request, query);
+    if (mayHaveLeft(route, request, canWait)) await nextPoll();
+    if (canWait && !closeOnHalfClose(response)) return;
     const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
     const call = {
@@ -169,15 +170,11 @@ function wantsStream(route: Route, { headers }: IncomingMessage): boolean {
 }
 
 /** Whether we first look for the end of the connection. Node reads that one poll after the request. */
-function mayHaveLeft(
-  route: Route,
-  request: IncomingMessage,
-  query: Readonly<Record<string, unknown>>,
-): boolean {
+function mayHaveLeft(route: Route, request: IncomingMessage, canWait: boolean): boolean {
   // While this agent stood still, the client may have left, and acquired and released at another one.
   if (acquires(route)) return true;
   // A new connection may have waited in the listen queue until its client gave up.
-  return mayWait(route, request, query) && request.socket.bytesWritten === 0;
+  return canWait && request.socket.bytesWritten === 0;
 }
 
 function acquires({ query = {} }: Route): boolean {
