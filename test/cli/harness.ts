@@ -333,11 +333,11 @@ function plainEnvironment(): NodeJS.ProcessEnv {
   return plain;
 }
 
-/** For `Workplace.start`: runs the command at a terminal. Needs Linux's `script`. */
+/** For `Workplace.start`: runs the command at a terminal. Needs Linux's `script`, which runs `$SHELL`: `%q` quotes for bash only. */
 export const atTerminal: readonly string[] = [
   "bash",
   "-c",
-  'exec script -qefc "$(printf "%q " "$@")" /dev/null',
+  'SHELL=$BASH exec script -qefc "$(printf "%q " "$@")" /dev/null',
   "bash",
 ];
 

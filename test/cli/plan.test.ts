@@ -1,6 +1,6 @@
 /** `quorate plan` as users type it. */
 import { expect, test } from "vitest";
-import { Workplace } from "./harness.ts";
+import { atTerminal, Workplace } from "./harness.ts";
 
 test("quorate plan measures running agents, and refuses impossible demands and invalid options", async () => {
   await using place = new Workplace();
@@ -28,12 +28,7 @@ test.runIf(process.platform === "linux")(
   "quorate plan asks five questions at a terminal, and again after a wrong answer",
   async () => {
     await using place = new Workplace();
-    const asking = place.start(["plan"], {}, [
-      "bash",
-      "-c",
-      'exec script -qefc "$(printf "%q " "$@")" /dev/null',
-      "bash",
-    ]);
+    const asking = place.start(["plan"], {}, atTerminal);
     for (const [question, answer] of [
       [/1\. /, "much"],
       [/Give a number[^]*1\. /, "50"],
