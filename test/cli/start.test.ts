@@ -3,11 +3,14 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, statSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { parseSync, Visitor } from "rolldown/utils";
 import { describe, expect, test } from "vitest";
+import { agentNodeFlags } from "../../src/cli/cluster/agent-process.ts";
 import { asScript } from "../../src/cli/start/as-script.ts";
 import { CodeCache } from "../../src/cli/start/code-cache.ts";
 import { loaderWith } from "../../src/cli/start/loader.ts";
+import { compiled } from "../support/compiled.ts";
 import { temporaryFolder } from "../support/runtime.ts";
 import { ensureBuilt, root, Workplace } from "./harness.ts";
 
@@ -77,6 +80,21 @@ describe.runIf(process.features.require_module)("the loader and its cache", { ti
     const first = await round();
     expect(Object.keys(first).map((name) => name.split("-")[0])).toEqual(["agent", "put"]);
     expect(await round()).toEqual(first);
+  });
+
+  test("agents keep their small heap, and yet Node's own compiled code fits", () => {
+    const flagsModule = compiled(new URL("../../src/cli/start/engine-flags.ts", import.meta.url));
+    const script = `import { cachedDataVersionTag, getHeapStatistics } from "node:v8";
+      import { setAgentFlags } from "${pathToFileURL(flagsModule).href}";
+      setAgentFlags();
+      console.log(cachedDataVersionTag(), getHeapStatistics().heap_size_limit);`;
+    const [plain = [], limited = []] = [[], agentNodeFlags].map((flags) =>
+      String(execFileSync(process.execPath, [...flags, "--input-type=module", "-e", script]))
+        .split(" ")
+        .map(Number),
+    );
+    expect(limited[0]).toBe(plain[0]);
+    expect(limited[1]).toBeLessThan(plain[1]!);
   });
 
   test("an agent whose package was replaced tells HTTP clients so", async () => {

@@ -16,12 +16,14 @@ const engineFlags = {
   "--no-allocation-site-pretenuring": "",
 } as const;
 
-/** Node ships the compiled code of its modules, but V8 rejects it once a flag has changed. So we load those of an agent first. */
+/** Node ships the compiled code of its modules, but V8 rejects it unless all flags have their defaults. So we load those of an agent first. */
 const builtinModules =
   "assert child_process cluster crypto dgram dns fs/promises os perf_hooks timers/promises tls worker_threads";
 
 /** Flags on Node's command line win. A second call changes nothing. */
 export function setAgentFlags(): void {
+  // Agents are started with this flag. V8 has sized the heap by now, so the limit stays.
+  setFlagsFromString("--max-semi-space-size=0");
   const load = createRequire(process.execPath);
   for (const name of builtinModules.split(" ")) load(`node:${name}`);
   for (const [flag, value] of Object.entries(engineFlags)) {
