@@ -36,6 +36,8 @@ export async function bundledDeclarations(names) {
     input,
     plugins: [own, dts({ dtsInput: true, tsconfig: false })],
     write: false,
+    // On a slow machine, it would warn each newcomer about the plugin's speed.
+    checks: { bundlerTimings: false },
     output: { chunkFileNames: "chunks/[name]-[hash].js" },
   });
   return output.flatMap((file) => {
