@@ -271,6 +271,8 @@ function chunkByUses() {
       return found;
     });
     const uses = loaded.map((modules) => Number(modules.has(id))).join("");
+    // Commands like `status` need only a few modules of the HTTP API. Folders form no cycle either.
+    if (/^0+1$/.test(uses)) return `http-${basename(dirname(id))}`;
     // `main.ts` runs a command when it is loaded, so it stays in its own file.
     return uses.includes("1") && id !== join(root, "src/cli/main.ts") ? uses : null;
   };
