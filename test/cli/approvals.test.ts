@@ -173,7 +173,7 @@ test(
   { timeout: 60_000 },
   async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     await using bot = await connect({ name: "bot" });
     const { gates, motions } = bot.group().state;
     const forged = "x\nrefund:1 asks for 1\u001B[8m";
@@ -198,7 +198,7 @@ test(
 
 test("the first rule signs out browsers that signed in before it", { timeout: 60_000 }, async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   const link = new URL(String((await place.json(["login", "ann"]))["link"]));
   const body = JSON.stringify({ name: "ann", code: new URLSearchParams(link.hash.slice(1)).get("login") });
   const answer = await fetch(`${link.origin}/v1/login`, {
@@ -236,7 +236,7 @@ test("the QR code of a login has its link", { timeout: 60_000 }, async () => {
 
 test("a first rule fails if nobody reads the admin's token, and a repeat demotes local clients", async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   const rule = ["gates", "rule", "refund:*", "--of", "ann"];
   expect(await place.run(["gates", "rule", "--says", "clean"])).toMatchObject({ code: 2, stdout: "" });
   const unread = place.start(rule);

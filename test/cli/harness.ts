@@ -21,10 +21,17 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import { agentFoldersIn } from "../../src/cli/cluster/cluster-folder.ts";
+import { AgentRuntime } from "../../src/agent/agent.ts";
+import { mainGroup } from "../../src/cli/agents/agent.ts";
+import {
+  agentFoldersIn,
+  createClusterFolder,
+  readAgentFolder,
+} from "../../src/cli/cluster/cluster-folder.ts";
 import { run } from "../../src/cli/program.ts";
 import { limits } from "../../src/core/limits.ts";
 import { LockHolder } from "../../src/files/folder-lock.ts";
+import { serveHttp } from "../../src/http/entry.ts";
 import { freePort, removeInUse } from "../support/runtime.ts";
 
 export const root: string = fileURLToPath(new URL("../..", import.meta.url));
@@ -133,6 +140,7 @@ export class Workplace implements AsyncDisposable {
   readonly folder: string = mkdtempSync(join(tmpdir(), "quorate-cli-"));
   readonly #running: Running[] = [];
   readonly #program: string;
+  #served: AgentRuntime | undefined;
 
   /** `program`: an earlier release's `quorate`, instead of the current one. */
   constructor(program: string = todaysProgram) {
@@ -207,6 +215,20 @@ export class Workplace implements AsyncDisposable {
     return { up, pids: agents.map((agent) => agent.pid) };
   }
 
+  /**
+   * Like `up` with one agent, but the agent runs in this process, which saves a second of CPU. Not for tests that stop the agent, or that
+   * block this process while a command needs it.
+   */
+  async serve(): Promise<void> {
+    const [id, listen] = ["agent_1", `127.0.0.1:${await freePort()}`];
+    const folder = join(this.folder, ".quorate");
+    await createClusterFolder(folder, [{ id, address: listen }]);
+    const dataDir = join(folder, id);
+    const groups = [mainGroup(readAgentFolder(dataDir).file)];
+    this.#served = await AgentRuntime.start({ id, dataDir, listen, groups, http: serveHttp() });
+    await this.statusWithLeader();
+  }
+
   /** The status, once it names a leader. On a busy machine, an election can happen at any time. */
   async statusWithLeader(): Promise<Record<string, unknown>> {
     for (;;) {
@@ -230,6 +252,7 @@ export class Workplace implements AsyncDisposable {
     for (const running of this.#running.toReversed()) {
       if (running.child.exitCode === null && running.child.signalCode === null) await running.end("SIGTERM");
     }
+    await this.#served?.close();
     // Agents in the background are not our children.
     for (const path of agentFoldersIn(join(this.folder, ".quorate"))) {
       const holder = await LockHolder.of(path);

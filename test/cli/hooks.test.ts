@@ -136,7 +136,7 @@ test(
   async () => {
     await using place = new Workplace();
     const session = await project(place);
-    await place.up("--agents", "1");
+    await place.serve();
     const [ann, bob] = [session("ann"), session("bob")];
     for (const each of [ann, bob]) await each.send("SessionStart");
 
@@ -168,7 +168,7 @@ test(
 test.for(["tell", "refuse"])("the same file in two worktrees: %s", slow, async (what) => {
   await using place = new Workplace();
   const session = await project(place, "--worktrees", what);
-  await place.up("--agents", "1");
+  await place.serve();
   git("worktree", "add", "-q", "trees/one");
   const cwd = join(place.folder, "trees/one");
   await session("ann").edit("a.ts");
@@ -184,7 +184,7 @@ test.for(["tell", "refuse"])("the same file in two worktrees: %s", slow, async (
 test("a session's hooks and its server are one holder, also after /clear", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);
-  await place.up("--agents", "1");
+  await place.serve();
   await session("bob").edit("b.ts");
   const before = session("ann", { isOwnHost: true });
   await using server = await host(place.folder, ["--idle", "4s"], "legacy", {
@@ -269,7 +269,7 @@ test(
   async () => {
     await using place = new Workplace();
     const session = await project(place);
-    await place.up("--agents", "1");
+    await place.serve();
     git("-c", "protocol.file.allow=always", "submodule", "add", place.folder, "sub");
     await session("ann").edit("sub/a.ts");
     expect(await session("bob", { cwd: join(place.folder, "sub") }).edit("a.ts")).toContain('"deny"');
@@ -284,7 +284,7 @@ test(
 test("a project below another repository with submodules, like a home folder, is its own", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);
-  await place.up("--agents", "1");
+  await place.serve();
   git("-c", "protocol.file.allow=always", "submodule", "add", place.folder, "sub");
   git("clone", "-q", ".", "app");
   const cwd = join(place.folder, "app");
@@ -321,7 +321,7 @@ test(
   async () => {
     await using place = new Workplace();
     const session = await project(place);
-    await place.up("--agents", "1");
+    await place.serve();
     await using server = await host(place.folder);
     for (const intent of ["first", "second"]) await server.call("take_area", { areas: ["a.ts"], intent });
     const [ann, bob] = [session("ann"), session("bob", { settings: ".codex/hooks.json" })];
@@ -401,7 +401,7 @@ test("an agent that stood still does not run the hooks that gave up on it", slow
 test("a shell that makes a link has not changed its target", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);
-  await place.up("--agents", "1");
+  await place.serve();
   const [ann, bob] = [session("ann"), session("bob")];
   await ann.edit("a.ts");
   expect(await bob.shell(() => symlinkSync(".", "link"))).toBe("");
@@ -414,7 +414,7 @@ test(
   async () => {
     await using place = new Workplace();
     const session = await project(place);
-    await place.up("--agents", "1");
+    await place.serve();
     const [ann, bob] = [session("ann"), session("bob")];
     for (const file of ["a.ts", "b.ts", "new.ts"]) await ann.edit(file);
     expect(await bob.shell(() => git("commit", "-qm", "b", "b.ts"))).toBe("");
@@ -431,7 +431,7 @@ test(
   async () => {
     await using place = new Workplace();
     const session = await project(place, "--worktrees", "refuse");
-    await place.up("--agents", "1");
+    await place.serve();
     git("worktree", "add", "-q", "trees/one");
     const cwd = join(place.folder, "trees/one");
     await using ann = await host(place.folder, [], "legacy", { CLAUDE_CODE_SESSION_ID: "ann" });
@@ -445,7 +445,7 @@ test(
 test("a checkout after a commit undoes nothing, and no shell is blamed for a person", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);
-  await place.up("--agents", "1");
+  await place.serve();
   const [ann, bob] = [session("ann"), session("bob")];
   await ann.edit("new.ts");
   rmSync("new.ts");

@@ -35,7 +35,7 @@ async function holding(place: Workplace, ...options: readonly string[]): Promise
 describe("quorate lock", { timeout: 60_000 }, () => {
   test("gives its command the lease and a rising token, and ends with the command's exit code", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const told = ["sh", "-c", 'echo "$QUORATE_LEASE $QUORATE_PLACE $QUORATE_TOKEN"; exit 7'];
     const tokens: number[] = [];
     for (let count = 0; count < 2; count++) {
@@ -54,7 +54,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("lets others wait or fail at once; one that stops waiting does not block the rest", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const first = await holding(place, "--as", "ann");
     const busy = await place.run(["lock", "deploy", "--no-wait", "--json", "--", "true"]);
     expect(busy).toMatchObject({ code: 1, stdout: "" });
@@ -80,7 +80,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("refuses a nested lock of the same name, which would deadlock", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const inner = `${quorate} lock other -- ${quorate} lock deploy -- echo inner`;
     const nested = await place.run(["lock", "deploy", "--", "sh", "-c", inner]);
     expect(nested).toMatchObject({ code: 1, stdout: "", stderr: /runs under the lease deploy itself.*BUSY/ });
@@ -88,7 +88,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("lets a nested lock of the same name take a second place, or wait for another holder", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const two = ["lock", "deploy", "--places", "2", "--"];
     const inSecond = await place.run([...two, "sh", "-c", `${quorate} ${two.join(" ")} echo inner`]);
     expect(inSecond).toMatchObject({ code: 0, stdout: "inner\n" });
@@ -105,7 +105,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("forwards Ctrl-C only once, waits for the command, and then releases the lease", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const running = place.start(["lock", "deploy", "--", process.execPath, "-e", countsSignals]);
     await running.shows(/runs/);
     running.child.kill("SIGINT");
@@ -117,7 +117,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("Ctrl-C ends a loop of bash around it, and a script that traps Ctrl-C sees 130", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const lock = `${quorate} lock deploy --no-wait -- sh -c 'echo runs; exec sleep 3600'`;
     for (const [script, printed] of [
       [`while :; do ${lock}; echo goes on; break; done`, "runs\n"],
@@ -136,7 +136,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     "Ctrl-C leaves a shell's pipes blocking for its next command",
     async () => {
       await using place = new Workplace();
-      await place.up();
+      await place.serve();
       await place.start(["lock", "deploy", "--", "sh", "-c", "echo runs; exec sleep 3600"]).shows(/runs/);
       const script = `trap : INT; ${quorate} lock deploy -- true 2>&1; grep flags /proc/self/fdinfo/1`;
       const shell = new Running(spawn("bash", ["-c", script], { detached: true }));
@@ -149,7 +149,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test.runIf(process.platform === "linux")("leaves its pipes blocking while it waits", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     await holding(place);
     const waits = place.start(["lock", "deploy", "--", "true"]);
     await waits.shows(/waits for/);
@@ -180,7 +180,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("S19: after a suspension the command goes on if the lease had no other holder, and is ended otherwise", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     // Repeats each line of its input, and ends with it.
     const running = place.start(["lock", "deploy", "--ttl", "4s", "--", "sh", "-c", "echo runs; cat"]);
     await running.shows(/runs/);
@@ -236,7 +236,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("passes SIGHUP on to its command, and frees the lease", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const script =
       "process.on('SIGHUP', () => process.exit(7)); console.log('runs'); setInterval(() => {}, 1000)";
     const running = place.start(["lock", "deploy", "--ttl", "10m", "--", "node", "-e", script]);
@@ -248,7 +248,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("after SIGTERM, keeps the lease while a process of its dead shell cleans up", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const worker = "trap 'sleep 1; touch clean; exit' TERM; echo runs; while :; do sleep 0.1; done";
     const running = place.start(["lock", "deploy", "--", "sh", "-c", `sh -c "${worker}"; echo done`]);
     await running.shows(/runs/);
@@ -261,7 +261,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     "fails at %s if its command ended while it was paused and another process had the lease",
     async (signal) => {
       await using place = new Workplace();
-      await place.up();
+      await place.serve();
       const running = place.start(["lock", "deploy", "--ttl", "1s", "--", ...untilInputEnds]);
       await running.shows(/runs/);
       running.child.kill("SIGSTOP");
@@ -280,7 +280,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("stops and continues its command with Ctrl-Z and fg", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     // With job control, as at a terminal. Without it, the system may ignore SIGTSTP.
     const job = `set -m; ${quorate} lock deploy --ttl 50s -- sh -c 'echo runs as $$ under $PPID; exec sleep 50' & wait -f $!`;
     const shell = new Running(spawn("bash", ["-c", job], { cwd: place.folder }));
@@ -302,7 +302,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     "at a terminal, ends a script's running step if the lease is lost",
     async () => {
       await using place = new Workplace();
-      await place.up();
+      await place.serve();
       // The step also outlives the terminal, and the shell around it.
       const script = `sh -c 'trap "" TERM HUP; echo step $$ $QUORATE_TOKEN.; exec sleep 55'; echo after`;
       const running = place.start(
@@ -322,7 +322,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     ["under another lock", `${quorate} lock inner --`],
   ])("ends a step that runs %s if the lease is lost", async (_, wrapper) => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const script = `${wrapper} sh -c 'trap "" TERM; echo step $$ '$QUORATE_TOKEN'.; exec sleep 55'; echo after`;
     const running = place.start(["lock", "deploy", "--ttl", "2s", "--", "sh", "-c", script]);
     const [, step, token = ""] = await running.shows(/step (\d+) (\d+)\./);
@@ -334,7 +334,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     "signals a step in another group only after its command",
     async () => {
       await using place = new Workplace();
-      await place.up();
+      await place.serve();
       const step = `timeout 55 sh -c 'echo step $$.; exec sleep 55'`;
       const script = `trap 'echo progress' USR2; ${step} & wait; wait $!; echo "step ended"`;
       const running = place.start(["lock", "deploy", "--", "bash", "-c", script]);
@@ -350,7 +350,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("kills its command at SIGQUIT", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const running = place.start(["lock", "deploy", "--", "sh", "-c", "echo runs as $$; sleep 50"]);
     const [, pid] = await running.shows(/runs as (\d+)/);
     running.child.kill("SIGQUIT");
@@ -360,7 +360,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 
   test("keeps no lease after a refusal", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const nothing = await place.run(["lock", "deploy", "--", "no-such-program", "--json"]);
     expect(nothing).toMatchObject({ code: 1, stderr: /^✖ no-such-program can't be run/ });
     for (const [options, says] of [
@@ -379,7 +379,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
 describe("quorate leases", { timeout: 60_000 }, () => {
   test("lists the holders, and ends a lease by its token", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     expect(await place.run(["leases"])).toMatchObject({ code: 0, stdout: "No lease is held.\n" });
     const held = await holding(place, "--as", "ann", "--places", "2");
     const { leases } = (await place.json(["leases"])) as { leases: { holders: { token: number }[] }[] };

@@ -32,7 +32,7 @@ describe("the map in a shell", { timeout: 60_000 }, () => {
 
   test("get loads no package, because each one slows down every call", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     await place.json(["put", "k", "v"]);
     const { stdout, stderr } = await place.runProcess(["get", "k"], "", { NODE_DEBUG: "module" });
     const packages = [...stderr.matchAll(/load "[^"]*node_modules.([^/]+)/g)].map(([, name]) => name);

@@ -260,7 +260,7 @@ test("a server ends when its parent is gone, even if its input stays open", slow
 
 test("tasks come from a list in Markdown or from gh, each once", slow, async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   writeFileSync("plan.md", "\uFEFF- [ ] rename login\r\n- [x] done\r\n", "utf16le");
   writeFileSync("gh", `#!/bin/sh\necho '[{"number":7,"title":"'"$7"'","url":"u/7"}]'`, { mode: 0o755 });
   for (const source of [["plan.md"], ["plan.md"], ["--github", "label:ready"]])

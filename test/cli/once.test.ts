@@ -18,7 +18,7 @@ function timesDone(): number {
 describe("quorate once", { timeout: 60_000 }, () => {
   test("runs its command once, and prints the stored output for later callers", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const pay = ["once", "refund:17", "--as", "ann", "--", ...leavingALine("echo paid")];
     expect(await place.run(pay)).toEqual({ code: 0, stdout: "paid\n", stderr: "" });
     const again = { code: 0, stdout: "paid\n", stderr: "refund:17 has run before, by ann\n" };
@@ -44,7 +44,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("leaves the gate in doubt if the command fails, until that is settled", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const pay = ["once", "refund:17", "--", ...leavingALine("exit 9")];
     const failed = await place.run(pay);
     expect(failed).toMatchObject({
@@ -88,7 +88,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("leaves no doubt if certainly nothing was done", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const nothing = await place.run(["once", "refund:17", "--", "sh", "-c", "exit 75"]);
     expect(nothing).toMatchObject({ code: 75, stderr: /Nothing was done: it may run again/ });
     const inJson = await place.run(["once", "refund:17", "--json", "--", "sh", "-c", "exit 75"]);
@@ -122,7 +122,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("waits for approvals, and says whose are missing", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const release = ["once", "release", "--approver", "ann", "--approver", "bob", "--", "echo", "v43"];
     const told = await place.run(["once", "--ask", "--json", ...release.slice(1)]);
     expect(told.code).toBe(75);
@@ -155,7 +155,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("lets its command finish even if the reader of its output is gone", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const command = ["sh", "-c", "echo runs; read line; echo more; sleep 0.1; echo paid >> done"];
     const running = place.start(["once", "refund:17", "--", ...command]);
     await running.shows(/runs/);
@@ -170,7 +170,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("stays in touch with the agents while nobody reads a pipe that it shares with its command", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     // The reader begins only once the result is stored. The output fills the pipe, but not the buffers before it.
     const reader = `for _ in {1..50}; do "$1" "$2" gates | grep -q 'has run' && exec wc -c; done`;
     const piped = ["bash", "-c", `"$@" 2>&1 | { ${reader}; }`, "bash"];
@@ -191,7 +191,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("is done when its command exits, even if that leaves background processes", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     // The server goes on until its input ends. The output is longer than what is read at a time, and printed at the last moment.
     const server = "(cat <&3; echo stops && echo $QUORATE_TOKEN >> stopped) &";
     const command = ["sh", "-c", `exec 3<&0; ${server} head -c 60000 /dev/zero | tr '\\0' x`];
@@ -209,7 +209,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("gives later callers the same bytes, or says that the output is cut", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const bytes = "\\377\\000\\n";
     const binary = ["once", "picture", "--as", "ann", "--json", "--", "printf", bytes];
     for (let count = 0; count < 2; count++) {
@@ -234,7 +234,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("refuses a nested action of the same name, which would deadlock", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const quorate = `${process.execPath} ${root}/dist/cli/quorate.cjs`;
     const inner = `${quorate} lock other -- ${quorate} once pay -- true`;
     const nested = await place.run(["once", "pay", "--", "sh", "-c", `${inner}; test $? = 1`]);
@@ -243,7 +243,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("forwards Ctrl-C to its command, and then the gate is in doubt", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const running = place.start([
       "once",
       "refund:17",

@@ -5,7 +5,7 @@ import { Workplace } from "./harness.ts";
 describe("quorate queue", { timeout: 60_000 }, () => {
   test("tasks are enqueued, taken and listed; wrong commands are refused", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     expect((await place.run(["queue"])).stdout).toBe(
       "There are no tasks, and no workers that wait for any.\n",
     );
@@ -24,7 +24,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
 
   test("a command does the tasks; a task that keeps failing becomes a dead letter, and can be retried", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const work = ["queue", "work", "mail"];
     await place.json(["queue", "enqueue", "mail", "a letter", "--attempts", "1"]);
     const failed = await place.run([
@@ -59,7 +59,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
 
   test("a large task is not in QUORATE_TASK, and neither is the task that the worker runs within", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     await place.json(["queue", "enqueue", "mail", "x".repeat(70_000)]);
     const work = ["queue", "work", "mail", "--once", "--", "sh", "-c", 'echo "${QUORATE_TASK:-$(wc -c)}"'];
     const { stdout } = await place.runProcess(work, "", { QUORATE_TASK: "outer" });
@@ -70,7 +70,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     "keeps its task while the command's output fills the pipe",
     async () => {
       await using place = new Workplace();
-      await place.up();
+      await place.serve();
       await place.json(["queue", "enqueue", "mail", "a letter"]);
       // The reader begins once another worker has waited for the task in vain.
       const reader = `head -c 1; "$1" "$2" queue take mail --wait 2s; cat`;
@@ -83,7 +83,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
 
   test("--once fails if its task was lost, although the command ends with 0", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     await place.json(["queue", "enqueue", "mail", "a letter"]);
     const pauses = ["sh", "-c", "kill -STOP $PPID; echo paused"];
     const worker = place.start(["queue", "work", "mail", "--once", "--ttl", "2s", "--", ...pauses]);
@@ -95,7 +95,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
 
   test("S25: workers that are restarted use up no attempt", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     await place.json(["queue", "enqueue", "trainings", "model-7", "--attempts", "1"]);
     // Without `exec`, a SIGINT just before `sleep` starts ends nothing: `sleep` misses it, and dash waits for `sleep`.
     const train = ["--", "sh", "-c", 'echo "attempt $QUORATE_ATTEMPT"; exec sleep 3600'];
@@ -111,7 +111,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     "a second Ctrl-C kills the command, and uses up no attempt: $options",
     async ({ options }) => {
       await using place = new Workplace();
-      await place.up();
+      await place.serve();
       await place.json(["queue", "enqueue", "trainings", "model-7", "--attempts", "1"]);
       const stubborn = ["--", "sh", "-c", "trap '' INT; echo runs; exec sleep 3600"];
       const worker = place.start(["queue", "work", "trainings", ...options, ...stubborn]);
@@ -125,7 +125,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
 
   test("a task that was done but not acknowledged is reported, and never as not done", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const admin = String((await place.json(["access", "token", "root", "--role", "admin"]))["token"]);
     for (const [name, once, said] of [
       ["ann", "--once", /Task \d+ was handed out, but not acknowledged/],
@@ -142,7 +142,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
 
   test("S35: tasks wait for others, and an old request id says that its task was done before", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const enqueue = ["queue", "enqueue", "builds", "v43", "--request-id", "order-17"];
     const { id } = await place.json(enqueue);
     const deploy = await place.json(["queue", "enqueue", "deploys", "v43", "--after", String(id)]);

@@ -16,7 +16,7 @@ function after(line: string): readonly string[] {
 describe.runIf(process.platform === "linux")("when resources run out", { timeout: 60_000 }, () => {
   test("once stores the result of its command although no other program can be started", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     // What it leaves in the background keeps its output open.
     const script = "echo >>runs; /bin/sleep 1 2>&- &";
     const pay = ["once", "a", "--", "/bin/sh", "-c", script];
@@ -36,7 +36,7 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
 
   test("a task that fits only partly into its file is not acknowledged", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     await place.json(["queue", "enqueue", "mail", "x".repeat(5000)]);
     const take = ["queue", "take", "mail", "--wait", "10s"];
     const cut = await place.runProcess(take, "", {}, after("ulimit -f 1; exec >task"));

@@ -10,7 +10,7 @@ test.runIf(process.platform === "linux")(
   { timeout: 60_000 },
   async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     const shell = async (line: string) => place.runProcess([], "", {}, ["sh", "-c", `"$0" "$1" ${line}`]);
     expect(await shell("once a -- sh -c 'echo x >/dev/stdout'")).toMatchObject({ code: 0, stdout: "x\n" });
     expect(await shell("gates >/dev/full")).toMatchObject({
@@ -68,7 +68,7 @@ test.runIf(process.platform === "linux")("an inherited pipe ends although its wr
 
 test("a program that can't be started is certainly not run, and the message says why", async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   writeFileSync("windows.sh", "#!/bin/sh\r\n", { mode: 0o755 });
   symlinkSync("loop", "loop");
   for (const [program, why] of [
@@ -82,7 +82,7 @@ test("a program that can't be started is certainly not run, and the message says
 
 test("gates --watch does not try its command again after a signal", async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   await place.run(["once", "a", "--approver", "ann", "--ask", "--", "true"]);
   const watcher = place.start(["gates", "--watch", "--", "false"]);
   await watcher.shows(/attempt 1/);
@@ -110,7 +110,7 @@ test.each([
 
 test("a task or a token that nobody reads is a failure, and the task comes back", async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   await place.json(["queue", "enqueue", "mail", "1", "--attempts", "1"]);
   for (const line of ["queue take mail", "access token ci --role write"]) {
     const unread = place.start(line.split(" "));

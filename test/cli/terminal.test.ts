@@ -12,7 +12,7 @@ function inShell(place: Workplace, script: string): Running {
 describe.runIf(process.platform === "linux")("at a terminal", () => {
   test("a command ends with its exit code after the terminal was closed", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const waits = "echo runs; while test -t 0; do sleep 0.02; done; exit 7";
     const shell = inShell(place, `set +m; trap "" HUP; "$@" lock a -- sh -c '${waits}'; echo $? >code`);
     await shell.shows(/runs/);
@@ -34,7 +34,7 @@ describe.runIf(process.platform === "linux")("at a terminal", () => {
 
   test("the terminal's modes are restored after a program in the foreground, but not from the background", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const script = `mkfifo runs go
       "$@" lock a -- sh -c 'stty -echo; kill -9 $$'; echo foreground $(stty -a | grep -o '.echo ').
       "$@" lock a -- sh -c ': >runs; : <go' & cat runs; stty -echo; : >go; wait

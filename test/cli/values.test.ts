@@ -10,7 +10,7 @@ const tooLarge = "1234567890123456789";
 describe("values", { timeout: 120_000 }, () => {
   test("are stored as typed, or refused, by every command", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const get = async (key: string): Promise<unknown> => (await place.json(["get", key]))["value"];
     const commands = [
       ["put", "k"],
@@ -41,7 +41,7 @@ describe("values", { timeout: 120_000 }, () => {
 
   test("come from a file and from stdin, too", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const get = async (): Promise<unknown> => (await place.json(["get", "k"]))["value"];
     writeFileSync(join(place.folder, "notes.txt"), "\uFEFFtwo\r\nlines\r\n");
     await place.json(["put", "k", "--file", "notes.txt"]);

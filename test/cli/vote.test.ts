@@ -9,7 +9,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     "a person at the terminal is asked, sees no control characters, and may leave",
     async () => {
       await using place = new Workplace();
-      await place.up();
+      await place.serve();
       const open = [
         "vote",
         "open",
@@ -77,7 +77,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
 
   test("a vote is opened, cast, waited for and counted; what does not count is refused", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const open = ["vote", "open", "merge:17", "Merge 17?", "--choices", "merge,reject", "--voters"];
     expect(await place.json([...open, "ann,bob,cyd"])).toMatchObject({ kind: "open" });
     expect(await place.json([...open, "ann", "--voters", "bob,cyd"])).toMatchObject({ kind: "open" });
@@ -126,7 +126,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
 
   test("a vote that is open, or is gone after a wait, is no fault of the command line", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     await place.json(["vote", "open", "go", "Go?", "--voters", "ann", "--signed"]);
     for (const name of ["go", "none"]) expect((await place.run(["vote", "record", name])).code).toBe(1);
     const waiting = place.start(["vote", "result", "go", "--wait", "1min"]);
@@ -141,7 +141,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
 
   test("a tie has exit code 1; numbers and rankings are counted, too", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const ask = async (name: string, options: readonly string[], votes: readonly (readonly string[])[]) => {
       await place.json(["vote", "open", name, "?", ...options]);
       for (const [voter, ...words] of votes)
@@ -195,7 +195,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
 
   test("a weight never becomes a part of a voter's name", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     const open = ["vote", "open", "go", "Go?", "--voters"];
     for (const voters of ["ann=1.5,bob", "ann=-1,bob", "model=4.0,bob"])
       expect((await place.run([...open, voters])).code).toBe(2);

@@ -236,7 +236,8 @@ function writeUnlessBehind(line: string): void {
   if (process.stderr.writableLength < logBacklogMax) process.stderr.write(line);
 }
 
-function mainGroup(file: ClusterFile): GroupOptions {
+/** The one group that `quorate agent` hosts. */
+export function mainGroup(file: ClusterFile): GroupOptions {
   const { agents, mechanism = "raft", replicationQuorum, electionQuorum } = file;
   const members = agents.map(({ id }) => id);
   return {
