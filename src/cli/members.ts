@@ -20,7 +20,7 @@ import type { Status } from "../faces/types.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";
 import { openLog, rightsIn, type OpenLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
-import { refusal, usageFailure } from "./failure.ts";
+import { CommandFailure, failureFrom, refusal, usageFailure } from "./failure.ts";
 import { showFleet } from "./gossip.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { withCommands, type ConnectionOptions, namedAddress, newCommand, withConnection } from "./options.ts";
@@ -198,6 +198,7 @@ function changing<Given extends readonly unknown[]>(
     refuseWithPbft("join", status.mechanism);
     const known = membersIn(status).map(({ id }) => id);
     let { addresses } = change;
+    let signal = context.interrupts;
     if (here.length > 0) {
       // Otherwise we would leave agents running that never become members.
       const denied = whyDenied(await rightsIn(group), { role: "admin" });
@@ -211,7 +212,8 @@ function changing<Given extends readonly unknown[]>(
         running: agentPlaces(options),
       };
       const started = await startNewcomers({ ids: here, members: known, ...at }, context);
-      addresses = { ...addresses, ...started };
+      addresses = { ...addresses, ...started.addresses };
+      signal = AbortSignal.any([signal, started.ended]);
     }
     const ids = Object.keys(change.members);
     const strangers = ids.filter((id) => !known.includes(id) && !Object.hasOwn(addresses, id));
@@ -230,7 +232,12 @@ function changing<Given extends readonly unknown[]>(
     );
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
-      await group.log.changeMembers(change.members, { ...group.call, addresses });
+      await group.log.changeMembers(change.members, { ...group.call, signal, addresses });
+    }).catch((error: unknown) => {
+      if (!(signal.reason instanceof CommandFailure)) throw error;
+      // The newcomer knows the cause, and the call knows whether the change has begun.
+      const { outcome, exitCode } = failureFrom(error);
+      throw new CommandFailure({ ...signal.reason.failure, outcome, exitCode });
     });
     show(options.group, await statusOf(group), context, { ...change, leftOut });
   });

@@ -32,6 +32,9 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     writeFileSync("disk.cjs", `require("node:fs").fdatasync = ${fail};`);
     const { code, stderr } = await place.runProcess(["up", "-d"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
     expect([code, stderr]).toEqual([1, expect.stringContaining("agent_1: The disk failed")]);
+    await place.up();
+    const added = await place.runProcess(["members", "add", "b"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
+    expect(added.stderr).toContain("b: The disk failed");
   });
 
   test("a task that fits only partly into its file is not acknowledged", async () => {

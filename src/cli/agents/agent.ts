@@ -286,8 +286,8 @@ class Parent {
         const request = requestIn(message);
         if (request !== "stop" && request !== "letGo") return;
         resolve(request);
-        // The parent takes the disconnect as our answer.
-        if (request === "letGo") process.disconnect();
+        // The channel stays open: while the parent runs, it still hears of a failure.
+        if (request === "letGo") void this.tell({ kind: "stays" });
       });
     });
   }

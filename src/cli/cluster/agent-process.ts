@@ -33,6 +33,8 @@ export type AgentReport =
   /** It is loading its data, which may take long. */
   | { readonly kind: "reading" }
   | { readonly kind: "listening"; readonly id: string; readonly address: string }
+  /** The answer to `letGo`. */
+  | { readonly kind: "stays" }
   /** It can't start, or can't continue. */
   | { readonly kind: "failed"; readonly failure: Failure };
 
@@ -197,14 +199,23 @@ export class AgentProcess {
     const child = this.#child;
     if (child === undefined) return;
     const left = new Promise<void>((resolve) => {
-      child.once("disconnect", resolve);
+      child.on("message", ({ kind }: AgentReport) => kind === "stays" && resolve());
     });
     tell(child, "letGo");
     await Promise.race([left, this.#exited]);
     if (this.#child === undefined) return;
-    child.removeAllListeners().unref();
+    child.unref();
+    child.channel?.unref();
     this.#child = undefined;
     this.#elsewhere = { pid: child.pid };
+  }
+
+  /** Resolves to the reason once the process that we started has ended, also after `letGo`. */
+  async untilEnded(): Promise<CommandFailure> {
+    await this.#exited;
+    const hint = `See its log: ${this.logFile}`;
+    const failure = this.failure ?? refusal("INTERNAL", `It stopped: ${this.#ending}.`, hint).failure;
+    return failureOf(this.id, failure);
   }
 
   /** Records the result of a poll; undefined: it does not run. For our own child we ignore that, since we get its exit event. */
@@ -258,7 +269,7 @@ export class AgentProcess {
   }
 
   #heard(message: AgentReport): void {
-    if (this.#child === undefined) return;
+    if (this.#child === undefined && message.kind !== "failed") return;
     switch (message.kind) {
       case "reading":
         clearTimeout(this.#reportTimer);
@@ -269,6 +280,8 @@ export class AgentProcess {
         this.address = message.address;
         this.listeningAtMs = performance.now();
         this.#setState("running");
+        return;
+      case "stays":
         return;
       case "failed":
         this.failure = message.failure;

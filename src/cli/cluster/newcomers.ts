@@ -10,7 +10,7 @@ import { clusterIdFrom } from "../../files/cluster-id.ts";
 import type { StatusReport } from "../../net/client-wire.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import type { CommandContext } from "../context.ts";
-import { refusal, withHint } from "../failure.ts";
+import { type CommandFailure, refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { groupsToJoin } from "../other-groups.ts";
 import type { AgentPlace, Reach } from "../../client/diagnosis/agent-place.ts";
@@ -30,6 +30,12 @@ export interface Newcomers {
   readonly running: readonly AgentPlace[];
   /** The current members. */
   readonly members: readonly string[];
+}
+
+export interface StartedNewcomers {
+  readonly addresses: Readonly<Record<string, string>>;
+  /** Aborts with a `CommandFailure` if an agent that we started ends. */
+  readonly ended: AbortSignal;
 }
 
 /** An agent that just answered gives its status quickly. */
@@ -97,13 +103,13 @@ function agentsWith(
 }
 
 /**
- * Runs agents in the background on this machine, ready to become members, and resolves to their addresses. Uses what already exists, so a
- * failed call can be repeated.
+ * Runs agents in the background on this machine, ready to become members. Uses what already exists, so a failed call
+ * can be repeated.
  */
 export async function startNewcomers(
   newcomers: Newcomers,
   context: CommandContext,
-): Promise<Readonly<Record<string, string>>> {
+): Promise<StartedNewcomers> {
   const { ids, folder } = newcomers;
   await makeFolders(newcomers, context.interrupts);
   const places = (readClusterFolder(folder) ?? []).filter(({ id }) => ids.includes(id));
@@ -115,13 +121,18 @@ export async function startNewcomers(
     await cluster.start("all", context.interrupts);
   }).catch((error: unknown) => {
     if (context.interrupts.aborted) throw error;
-    throw withHint(
-      error,
-      (hint) => `Once that is fixed, repeat the command: it continues from here. ${hint}`,
-    );
+    throw toRepeat(error);
   });
+  const ending = new AbortController();
+  for (const agent of cluster.agents)
+    if (agent.listeningAtMs > 0) void agent.untilEnded().then((why) => ending.abort(toRepeat(why)));
   await cluster.letGo();
-  return Object.fromEntries(places.map(({ id, address }) => [id, address]));
+  const addresses = Object.fromEntries(places.map(({ id, address }) => [id, address]));
+  return { addresses, ended: ending.signal };
+}
+
+function toRepeat(error: unknown): CommandFailure {
+  return withHint(error, (hint) => `Once that is fixed, repeat the command: it continues from here. ${hint}`);
 }
 
 /** If an earlier command was killed while it started this agent, the agent still loads its data, and then stops. */
