@@ -12,10 +12,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Writable } from "node:stream";
 
-export type Output = typeof process.stdout | typeof process.stderr;
+import { dieOfSignal } from "./interrupts.ts";
 
-/** Shells report a program killed by a signal as 128 plus the signal's number. */
-export const signalExitCode = 128;
+export type Output = typeof process.stdout | typeof process.stderr;
 
 /** The descriptor of a file with this text. Not a named pipe, because opening that again would wait for a writer. */
 export function inputFile(text: string): number | undefined {
@@ -53,12 +52,6 @@ export function relayTo(output: Output): Writable {
       });
     },
   });
-}
-
-/** An exit waits for the thread that writes, and so for our reader. A signal does not, and a shell reports the same code. */
-function dieOfSignal(exitCode: number): void {
-  if (exitCode > signalExitCode)
-    process.removeAllListeners("SIGINT").kill(process.pid, exitCode - signalExitCode);
 }
 
 /**

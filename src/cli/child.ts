@@ -6,9 +6,9 @@ import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { isatty } from "node:tty";
 import { getSystemErrorMap } from "node:util";
-import { inputFile, type Output, outputPipe, signalExitCode } from "./child-streams.ts";
+import { inputFile, type Output, outputPipe } from "./child-streams.ts";
 import { refusal } from "./failure.ts";
-import { killers } from "./interrupts.ts";
+import { killers, signalExitCode } from "./interrupts.ts";
 import { ProcessTree } from "./process-tree.ts";
 import { lendTerminal } from "./terminal/job.ts";
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 
 import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
-import { dieOfCtrlCUnderShell, interruptSignal, killers } from "./interrupts.ts";
+import { dieOfCtrlCUnderShell, dieOfSignal, interruptSignal, killers } from "./interrupts.ts";
 import { wantsJson } from "./options.ts";
 import { run } from "./program.ts";
 import { leaveTerminal, OwnJob } from "./terminal/job.ts";
@@ -28,14 +28,15 @@ export function runInProcess(): void {
   process.stderr.on("error", () => {});
 
   let hadCtrlC = false;
+  let isCutShort = false;
   process.once("SIGINT", () => (hadCtrlC = true));
   const exit = (code: number): never => {
     // Last, after the listeners that clean up.
     if (hadCtrlC && code === exitCodes.interrupted) process.once("exit", dieOfCtrlCUnderShell);
+    if (isCutShort && waitsForFile()) process.once("exit", dieOfSignal);
     process.exit(isOutputLost && code === exitCodes.ok ? exitCodes.unknown : code);
   };
 
-  let isCutShort = false;
   const interrupts = interruptSignal(() => {
     if (isCutShort) return;
     isCutShort = true;
@@ -70,6 +71,10 @@ export function runInProcess(): void {
       .out.flushed()
       .then(() => exit(code));
   });
+}
+
+function waitsForFile(): boolean {
+  return process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq"));
 }
 
 /** If only a part of a text fits into a file, Node drops the rest and reports success. Writing the rest gives us the error. */

@@ -10,6 +10,9 @@ import { interruption } from "./failure.ts";
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const repeatsIgnoredMs = 1500;
 
+/** Shells report a program killed by a signal as 128 plus the signal's number. */
+export const signalExitCode = 128;
+
 /** One function for each program that this process runs. It kills that program. */
 export const killers: Set<() => void> = new Set();
 
@@ -30,6 +33,12 @@ export function interruptSignal(onRepeat: () => void): AbortSignal {
     });
   }
   return controller.signal;
+}
+
+/** An exit waits for each thread that hangs at a disk or a slow reader. A signal does not, and a shell reports the same code. */
+export function dieOfSignal(exitCode: number): void {
+  if (exitCode > signalExitCode)
+    process.removeAllListeners("SIGINT").kill(process.pid, exitCode - signalExitCode);
 }
 
 /**

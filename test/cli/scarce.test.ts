@@ -37,6 +37,20 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     expect(added.stderr).toContain("b: The disk failed");
   });
 
+  test("a second signal ends an agent that waits for its disk", async () => {
+    await using place = new Workplace();
+    await place.json(["init", `a=127.0.0.1:${await freePort()}`, "--data", "."]);
+    // Like a sync that hangs, this blocks a thread of Node's pool.
+    execFileSync("mkfifo", ["never"]);
+    const hang = `() => { fs.open("never", "r", () => {}); console.log("hangs"); }`;
+    writeFileSync("disk.cjs", `const fs = require("node:fs"); fs.fdatasync = ${hang};`);
+    const agent = place.start(["agent", "--data", "a"], { NODE_OPTIONS: "-r ./disk.cjs" });
+    await agent.shows(/hangs/);
+    const signalling = setInterval(() => agent.child.kill("SIGTERM"), 200);
+    await agent.end("SIGTERM").finally(() => clearInterval(signalling));
+    expect(agent.child.signalCode).toBe("SIGINT");
+  });
+
   test("a task that fits only partly into its file is not acknowledged", async () => {
     await using place = new Workplace();
     await place.serve();
