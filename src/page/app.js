@@ -97,11 +97,13 @@ function login() {
   const [code, name] = [linked("login"), linked("name")];
   if (code !== undefined && name !== undefined) {
     const go = () => void send(async () => signIn(name, code));
+    const signedIn = state.overview?.me.name;
     return html`<section class="card">
       <h2>Sign in as ${text(name)}</h2>
       <p>This link works once. This browser stays signed in until you sign out.</p>
       <p class="buttons"><button class="yes" disabled=${state.isSending} onClick=${go}>Sign in</button></p>
       <p class="bad" role="alert">${state.failure}</p>
+      ${signedIn && html`<p><a href="#">Stay signed in as ${text(signedIn)}</a></p>`}
     </section>`;
   }
   if (!isSignedOut(state.problem)) return undefined;

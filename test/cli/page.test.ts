@@ -64,6 +64,9 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     const link = await linkFor("ann");
     const preview = await open(await newContext(), link);
     const page = await signedIn(link);
+    await page.goto(link);
+    await page.getByRole("link", { name: "Stay signed in as ann" }).click();
+    await shows(page, "Needs you");
     await press(preview, "Sign in");
     await shows(preview, "This link was used already");
     await expectSound(preview);
