@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { environmentOfUser } from "../support/environment.ts";
 import { complaints, lostTests, repeatedNames, unkeptInvariants } from "./tidy.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -14,7 +15,9 @@ const binary = /\.(png|jpg|gif|ico|woff2?|bin|wasm|gz)$|^test\/vectors\//;
 
 function repositoryFiles() {
   const args = ["-c", "safe.directory=*", "ls-files", "-z", "--cached", "--others", "--exclude-standard"];
-  const paths = execFileSync("git", args, { cwd: root, encoding: "utf8", maxBuffer: 64 << 20 }).split("\0");
+  // The user's own list of ignored files counts here.
+  const options = { cwd: root, env: environmentOfUser, encoding: "utf8", maxBuffer: 64 << 20 } as const;
+  const paths = execFileSync("git", args, options).split("\0");
   return paths
     .filter((path) => path !== "" && !binary.test(path) && existsSync(join(root, path)))
     .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
