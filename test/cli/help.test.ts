@@ -3,12 +3,17 @@
  * Method: the program in this process, with text buffers instead of a terminal.
  */
 import { readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 
 import { CommandContext } from "../../src/cli/context.ts";
 import { createProgram, run } from "../../src/cli/program.ts";
 import { root } from "./harness.ts";
+
+// The user may have agents in the repository or above it.
+process.chdir(tmpdir());
+afterAll(() => process.chdir(root));
 
 async function quorate(...argv: readonly string[]): Promise<{ code: number; out: string; err: string }> {
   let out = "";
