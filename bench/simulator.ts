@@ -1,9 +1,10 @@
 /** How much faster than time whole clusters are simulated: `quorate sim` with a process for each processor, as in a hunt. */
 import { execFile } from "node:child_process";
 import { availableParallelism } from "node:os";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-const program = new URL("../dist/cli/quorate.cjs", import.meta.url).pathname;
+const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 
 /** `light`: no faults, ten commands a second. `swarm`: what a hunt plays. */
 export const simulatedLoads = {

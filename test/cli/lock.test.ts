@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 
 import { atTerminal, allGone, root, Running, Workplace } from "./harness.ts";
 
-const quorate = `${process.execPath} ${root}/dist/cli/quorate.cjs`;
+const quorate = `"${process.execPath}" "${root}/dist/cli/quorate.cjs"`;
 
 /** Prints that it runs, and continues until its input ends. */
 const untilInputEnds = ["sh", "-c", "echo runs; cat"] as const;

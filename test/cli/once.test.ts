@@ -235,7 +235,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
   test("refuses a nested action of the same name, which would deadlock", async () => {
     await using place = new Workplace();
     await place.serve();
-    const quorate = `${process.execPath} ${root}/dist/cli/quorate.cjs`;
+    const quorate = `"${process.execPath}" "${root}/dist/cli/quorate.cjs"`;
     const inner = `${quorate} lock other -- ${quorate} once pay -- true`;
     const nested = await place.run(["once", "pay", "--", "sh", "-c", `${inner}; test $? = 1`]);
     expect(nested).toMatchObject({ code: 0, stderr: /a part of pay itself.*BUSY/ });

@@ -40,7 +40,7 @@ async function inContainer(
   { host, volume }: Places,
   { first = "true", script: opening = today } = {},
 ): Promise<{ said: string; container: ChildProcess }> {
-  const program = `${process.execPath} ${opening}`;
+  const program = `"${process.execPath}" "${opening}"`;
   const script = `${first} && mount --bind ${host} ${volume} && mount -t tmpfs none ${host} && exec ${program} ${volume}/agent_1`;
   const container = spawn("unshare", [...namespaces, "sh", "-c", script], {
     stdio: ["ignore", "pipe", "inherit"],
