@@ -16,14 +16,11 @@ const localised: readonly (readonly [on: object, name: string, at: number])[] = 
     .map(([name]) => [Intl, name, 0] as const),
 ];
 
-/** Turkish differs in letter case, sort order and number format. */
-const [elsewhere, otherwise] = ["tr", "en"] as const;
-/** The zone furthest ahead of UTC, and so unlikely to be this machine's own. */
-const [farZone, otherZone] = ["Pacific/Kiritimati", "UTC"] as const;
-
-const { locale: ownLocale, timeZone: ownZone } = new Intl.DateTimeFormat().resolvedOptions();
-const locale = ownLocale.startsWith(elsewhere) ? otherwise : elsewhere;
-const zone = ownZone === farZone ? otherZone : farZone;
+const ownLocale = new Intl.DateTimeFormat().resolvedOptions().locale;
+/** Turkish differs in letter case and sort order. Many languages write numbers as it does, but none with Thai digits by default. */
+const locale = `${ownLocale.startsWith("tr") ? "en" : "tr"}-u-nu-thai`;
+/** Kiritimati is 14 hours ahead of UTC, and has the same time of day as Hawaii. */
+const zone = Math.abs(new Date().getTimezoneOffset()) > 7 * 60 ? "UTC" : "Pacific/Kiritimati";
 
 type Callable = (...given: unknown[]) => unknown;
 

@@ -233,7 +233,7 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
     "it sorts by the local locale": (machine) => ({
       apply: (command, context) => {
         machine.apply(command, context);
-        return ["öl", "oz"].toSorted((one, other) => one.localeCompare(other));
+        return ["i", "ı"].toSorted((one, other) => one.localeCompare(other));
       },
     }),
     "it formats numbers by the local locale": (machine) => ({
@@ -246,7 +246,7 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
       },
     }),
     "its digest sorts by the local locale": (machine) => ({
-      digest: () => machine.digest().with(0, "öl".localeCompare("oz")),
+      digest: () => machine.digest().with(0, "i".localeCompare("ı")),
     }),
     "it draws random numbers until one fits": (machine) => ({
       apply: (command, context) => {
