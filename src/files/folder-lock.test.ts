@@ -22,6 +22,7 @@ import { createDataFolder, DataFolder } from "./data-folder.ts";
 import { FolderLock, LockHolder, lockHolder } from "./folder-lock.ts";
 import {
   findSocketPath,
+  linkShortPath,
   prepareSocketPath,
   removeSocket,
   socketPathBytesMax,
@@ -308,6 +309,17 @@ describe("a socket's path", () => {
     expect(findSocketPath(path, "agent.sock")).toBe(join(path, "agent.sock"));
     removeSocket(path, "agent.sock");
     expect([existsSync(other), readdirSync(path)]).toEqual([true, []]);
+  });
+
+  test.runIf(isLinux)("leads to a short path even if TMPDIR is long", () => {
+    const path = join(temporaryFolder(), "x".repeat(120));
+    mkdirSync(path);
+    vi.stubEnv("TMPDIR", path);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const short = linkShortPath(join(path, "agent.sock"))!;
+    expect(short.length).toBeLessThanOrEqual(socketPathBytesMax);
+    removeSocket(path, "agent.sock");
+    expect(existsSync(dirname(short))).toBe(false);
   });
 
   test("is never used to delete files outside of our own short folders", () => {

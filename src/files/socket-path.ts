@@ -31,7 +31,11 @@ export const socketPathBytesMax = 100;
 const descriptors = "/proc/self/fd";
 const hasDescriptorPaths = existsSync(descriptors);
 const pipePrefix = "\\\\";
-const shortFolders = join(tmpdir(), "quorate-");
+
+/** How the paths of short folders begin. Our own names take up to 50 bytes, so a long `TMPDIR` leaves no room. */
+function shortFolders(): string {
+  return join(Buffer.byteLength(tmpdir()) <= 50 ? tmpdir() : "/tmp", "quorate-");
+}
 
 function fits(path: string): boolean {
   return Buffer.byteLength(path) <= socketPathBytesMax;
@@ -76,7 +80,7 @@ export function linkShortPath(path: string): string | undefined {
 
 function makeShortPath(folder: string, name: string): string {
   // `mkdtemp` creates it with access for this user only.
-  const short = join(mkdtempSync(`${shortFolders}${inodeOf(folder)}-`), name);
+  const short = join(mkdtempSync(`${shortFolders()}${inodeOf(folder)}-`), name);
   const pointer = pointerPath(folder, name);
   writeFileSync(`${pointer}.new`, short, { mode: 0o600 });
   renameSync(`${pointer}.new`, pointer);
@@ -115,7 +119,7 @@ function removeFiles(folder: string, name: string): void {
   if (elsewhere === undefined) return;
   rmSync(pointerPath(folder, name), { force: true });
   // Don't delete files of other programs, or of the folder that this one was copied from.
-  if (!elsewhere.startsWith(shortFolders) || inodeServedBy(elsewhere) !== inodeOf(folder)) return;
+  if (!elsewhere.startsWith(shortFolders()) || inodeServedBy(elsewhere) !== inodeOf(folder)) return;
   try {
     // Not `rmSync`, which skips a dangling link in some versions of Node.
     if (lstatSync(elsewhere, { throwIfNoEntry: false }) !== undefined) unlinkSync(elsewhere);
