@@ -135,6 +135,8 @@ function onlyAsks(args: readonly string[]): boolean {
   return asks.has(name) && !isNewAgent && !needProcess.has(`${name} ${what}`);
 }
 
+let newestFolder = "";
+
 /** A temporary folder, and commands that run in it. */
 export class Workplace implements AsyncDisposable {
   readonly folder: string = mkdtempSync(join(tmpdir(), "quorate-cli-"));
@@ -147,6 +149,7 @@ export class Workplace implements AsyncDisposable {
     this.#program = program;
     ensureBuilt();
     process.chdir(this.folder);
+    newestFolder = this.folder;
   }
 
   /** Starts a command in this process's current folder. `within`: a wrapper command, for example to run on another machine. */
@@ -158,7 +161,7 @@ export class Workplace implements AsyncDisposable {
     const [command = "", ...given] = [...within, process.execPath, this.#program, ...args];
     const child = spawn(command, given, {
       cwd: process.cwd(),
-      env: { ...plainEnvironment(), ...environment },
+      env: { ...process.env, ...environment },
       stdio: ["pipe", "pipe", "pipe"],
     });
     const running = new Running(child);
@@ -176,7 +179,7 @@ export class Workplace implements AsyncDisposable {
     const world = {
       out: { write: (text: string) => (stdout += text) },
       err: { write: (text: string) => (stderr += text) },
-      environment: plainEnvironment(),
+      environment: { ...process.env },
     };
     const code = await run(args, world, signal);
     return { code, stdout, stderr };
@@ -259,7 +262,8 @@ export class Workplace implements AsyncDisposable {
       await holder?.signal("SIGKILL");
       await holder?.endsWithin(stopMsMax, new AbortController().signal);
     }
-    process.chdir(root);
+    // After a timeout, the next test runs already. Its commands must not find the user's agents above the repository.
+    if (newestFolder === this.folder) process.chdir(root);
     await removeInUse(this.folder);
   }
 }
@@ -348,12 +352,6 @@ function tookLock(lock: string): boolean {
   } catch {
     return false;
   }
-}
-
-/** Removes the test runner's colour settings: Node 22 warns if both are set. */
-function plainEnvironment(): NodeJS.ProcessEnv {
-  const { NO_COLOR: _no, FORCE_COLOR: _force, ...plain } = process.env;
-  return plain;
 }
 
 /** For `Workplace.start`: runs the command at a terminal. Needs Linux's `script`, which runs `$SHELL`: `%q` quotes for bash only. */
