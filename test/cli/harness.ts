@@ -29,6 +29,7 @@ import {
   readAgentFolder,
 } from "../../src/cli/cluster/cluster-folder.ts";
 import { run } from "../../src/cli/program.ts";
+import { agentId } from "../../src/core/ids.ts";
 import { limits } from "../../src/core/limits.ts";
 import { LockHolder } from "../../src/files/folder-lock.ts";
 import { serveHttp } from "../../src/http/entry.ts";
@@ -223,7 +224,7 @@ export class Workplace implements AsyncDisposable {
    * block this process while a command needs it.
    */
   async serve(): Promise<void> {
-    const [id, listen] = ["agent_1", `127.0.0.1:${await freePort()}`];
+    const [id, listen] = [agentId("agent_1"), `127.0.0.1:${await freePort()}`];
     const folder = join(this.folder, ".quorate");
     await createClusterFolder(folder, [{ id, address: listen }]);
     const dataDir = join(folder, id);
