@@ -30,8 +30,14 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     await using place = new Workplace();
     const fail = "(_, done) => setImmediate(done, Object.assign(new Error('no sync'), { code: 'EIO' }))";
     writeFileSync("disk.cjs", `require("node:fs").fdatasync = ${fail};`);
-    const { code, stderr } = await place.runProcess(["up", "-d"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
-    expect([code, stderr]).toEqual([1, expect.stringContaining("agent_1: The disk failed")]);
+    // With this, `up` looks for its agent only after that has removed its socket.
+    const waits = `while (m.kind === "listening" && require("node:fs").existsSync(".quorate/agent_1/agent.sock"));`;
+    const spawned = `({ process: child }) => child.on("message", (m) => { ${waits} })`;
+    writeFileSync("late.cjs", `require("node:diagnostics_channel").subscribe("child_process", ${spawned});`);
+    for (const NODE_OPTIONS of ["-r ./disk.cjs", "-r ./disk.cjs -r ./late.cjs"]) {
+      const { code, stderr } = await place.runProcess(["up", "-d"], "", { NODE_OPTIONS });
+      expect([code, stderr]).toEqual([1, expect.stringContaining("agent_1: The disk failed")]);
+    }
     await place.up();
     const added = await place.runProcess(["members", "add", "b"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
     expect(added.stderr).toContain("b: The disk failed");

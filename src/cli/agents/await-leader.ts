@@ -1,12 +1,11 @@
 /** Waits until the agents of a folder serve. If they elect no leader, says which members can't be reached from here. */
 import { groupDefault } from "../../core/ids.ts";
-import { QuorateError } from "../../core/errors.ts";
 import { failureOf } from "../cluster/agent-process.ts";
 import { rowsOf } from "../cluster/agents-table.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
 import { openLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { type CommandFailure, refusal } from "../failure.ts";
+import { type CommandFailure, failureFrom, refusal } from "../failure.ts";
 import { agentPlaces } from "../places.ts";
 import { names } from "../../client/diagnosis/findings.ts";
 import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
@@ -35,9 +34,10 @@ export async function awaitLeader(
   try {
     return await servingLeader(running.folder, leaderlessMsMax, context);
   } catch (error) {
-    if (!(error instanceof QuorateError) || context.interrupts.aborted) throw error;
-    if (error.code === "CANNOT_CONNECT") throw (await reportedFailure(running)) ?? error;
-    if (!["NO_QUORUM", "TIMEOUT"].includes(error.code)) throw error;
+    if (context.interrupts.aborted) throw error;
+    const { code } = failureFrom(error);
+    if (code === "CANNOT_CONNECT") throw (await reportedFailure(running)) ?? error;
+    if (!["NO_QUORUM", "TIMEOUT"].includes(code)) throw error;
     return explained(running, performance.now() - sinceMs);
   }
 }
