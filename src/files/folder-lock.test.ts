@@ -322,6 +322,23 @@ describe("a socket's path", () => {
     expect(existsSync(dirname(short))).toBe(false);
   });
 
+  test.runIf(isLinux)(
+    "has its short path in TMPDIR whenever it fits there, since /tmp may be read-only",
+    () => {
+      const path = join(temporaryFolder(), "x".repeat(120));
+      mkdirSync(path);
+      const rest = `/quorate-${statSync(path, { bigint: true }).ino}-XXXXXX/agent.sock`;
+      const longest = path.slice(0, socketPathBytesMax - rest.length);
+      mkdirSync(longest);
+      vi.stubEnv("TMPDIR", longest);
+      onTestFinished(() => void vi.unstubAllEnvs());
+      linkShortPath(join(path, "agent.sock"));
+      const made = readdirSync(longest);
+      removeSocket(path, "agent.sock");
+      expect([made.length, readdirSync(longest)]).toEqual([1, []]);
+    },
+  );
+
   test("is never used to delete files outside of our own short folders", () => {
     const path = join(temporaryFolder(), "x".repeat(120));
     mkdirSync(path);

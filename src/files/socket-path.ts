@@ -32,9 +32,9 @@ const descriptors = "/proc/self/fd";
 const hasDescriptorPaths = existsSync(descriptors);
 const pipePrefix = "\\\\";
 
-/** How the paths of short folders begin. Our own names take up to 50 bytes, so a long `TMPDIR` leaves no room. */
-function shortFolders(): string {
-  return join(Buffer.byteLength(tmpdir()) <= 50 ? tmpdir() : "/tmp", "quorate-");
+/** How the paths of short folders begin. The second is only for a `TMPDIR` that leaves no room, since `/tmp` may be read-only. */
+function shortFolders(): readonly [usual: string, spare: string] {
+  return [join(tmpdir(), "quorate-"), "/tmp/quorate-"];
 }
 
 function fits(path: string): boolean {
@@ -79,8 +79,11 @@ export function linkShortPath(path: string): string | undefined {
 }
 
 function makeShortPath(folder: string, name: string): string {
+  const [usual, spare] = shortFolders();
+  const inode = inodeOf(folder);
+  const start = fits(`${usual}${inode}-XXXXXX/${name}`) ? usual : spare;
   // `mkdtemp` creates it with access for this user only.
-  const short = join(mkdtempSync(`${shortFolders()}${inodeOf(folder)}-`), name);
+  const short = join(mkdtempSync(`${start}${inode}-`), name);
   const pointer = pointerPath(folder, name);
   writeFileSync(`${pointer}.new`, short, { mode: 0o600 });
   renameSync(`${pointer}.new`, pointer);
@@ -119,7 +122,8 @@ function removeFiles(folder: string, name: string): void {
   if (elsewhere === undefined) return;
   rmSync(pointerPath(folder, name), { force: true });
   // Don't delete files of other programs, or of the folder that this one was copied from.
-  if (!elsewhere.startsWith(shortFolders()) || inodeServedBy(elsewhere) !== inodeOf(folder)) return;
+  const isOurs = shortFolders().some((start) => elsewhere.startsWith(start));
+  if (!isOurs || inodeServedBy(elsewhere) !== inodeOf(folder)) return;
   try {
     // Not `rmSync`, which skips a dangling link in some versions of Node.
     if (lstatSync(elsewhere, { throwIfNoEntry: false }) !== undefined) unlinkSync(elsewhere);
