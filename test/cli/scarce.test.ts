@@ -38,6 +38,19 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
       const { code, stderr } = await place.runProcess(["up", "-d"], "", { NODE_OPTIONS });
       expect([code, stderr]).toEqual([1, expect.stringContaining("agent_1: The disk failed")]);
     }
+    // As by the OOM killer: before it serves, and after.
+    const kill = `process.kill(process.pid, "SIGKILL")`;
+    for (const dies of [
+      `send(m, m.kind === "listening" ? () => ${kill} : done)`,
+      `m.kind === "stays" ? ${kill} : send(m, done)`,
+    ]) {
+      writeFileSync(
+        "kill.cjs",
+        `const send = process.send?.bind(process); if (send) process.send = (m, done) => ${dies};`,
+      );
+      const { code, stderr } = await place.runProcess(["up", "-d"], "", { NODE_OPTIONS: "-r ./kill.cjs" });
+      expect([code, stderr]).toEqual([1, expect.stringContaining("agent_1: It stopped: killed by SIGKILL.")]);
+    }
     await place.up();
     const added = await place.runProcess(["members", "add", "b"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
     expect(added.stderr).toContain("b: The disk failed");

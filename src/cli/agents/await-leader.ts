@@ -1,6 +1,5 @@
 /** Waits until the agents of a folder serve. If they elect no leader, says which members can't be reached from here. */
 import { groupDefault } from "../../core/ids.ts";
-import { failureOf } from "../cluster/agent-process.ts";
 import { rowsOf } from "../cluster/agents-table.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
 import { openLog } from "../connection.ts";
@@ -45,9 +44,8 @@ export async function awaitLeader(
 /** Stops the agents. One that failed just after its start has then said why, which tells more than our lost connection. */
 async function reportedFailure({ cluster }: RunningCluster): Promise<CommandFailure | undefined> {
   await cluster.stop();
-  for (const { id, failure, listeningAtMs } of cluster.agents)
-    if (failure !== undefined && listeningAtMs > 0) return failureOf(id, failure);
-  return undefined;
+  return cluster.agents.find(({ failure, listeningAtMs }) => failure !== undefined && listeningAtMs > 0)
+    ?.whyEnded;
 }
 
 /** The leader, once it has answered a linearizable read. */
@@ -69,7 +67,9 @@ async function explained({ cluster, folder }: RunningCluster, waitedMs: number):
   const here = cluster.agents.filter(({ isElsewhere }) => !isElsewhere);
   const there = rows.filter(({ status }) => status !== undefined).map(({ id }) => id);
   const away = rows.filter(({ status }) => status === undefined);
-  const each = away.map(({ id, state, note }) => `${id}: ${note || cluster.agent(id)?.note || state}.`);
+  const each = away.map(({ id, state, note }) =>
+    `${id}: ${note || cluster.agent(id)?.note || state}`.replace(/\.?$/, "."),
+  );
   const waitsForRemoteMembers = away.some(({ id }) => here.every((agent) => agent.id !== id));
   const found = `${there.join(", ") || "The agents"} found no leader in ${duration(waitedMs)}.`;
   const logs = `See the logs: ${here.map(({ logFile }) => logFile).join(", ")}`;

@@ -2,6 +2,7 @@
 import { QuorateError } from "../../core/errors.ts";
 import { LockHolder, lockHolder } from "../../files/folder-lock.ts";
 import { awaitLeader, servingLeader } from "./await-leader.ts";
+import type { AgentProcess } from "../cluster/agent-process.ts";
 import { readClusterFolder } from "../cluster/cluster-folder.ts";
 import { type ClusterOptions, movedAside, namingOldData, runCluster } from "../cluster/running-cluster.ts";
 import type { CommandContext } from "../context.ts";
@@ -49,7 +50,7 @@ export async function upDetached(context: CommandContext, options: ClusterOption
 async function startDetached(context: CommandContext, options: ClusterOptions): Promise<void> {
   await using running = await runCluster(context, { ...options, outlives: true });
   const { agents } = running.cluster;
-  const started = agents.filter(({ isOurs }) => isOurs).map(({ id }) => id);
+  const started = agents.filter(({ isOurs }) => isOurs);
   const found = await awaitLeader(running, context).catch((error: unknown) => ({
     error,
     waitsForRemoteMembers: false,
@@ -60,13 +61,14 @@ async function startDetached(context: CommandContext, options: ClusterOptions): 
     throw namingOldData(found.error, options.folder, running.movedTo);
   }
   await running.letGo();
-  for (const { leftOut } of agents) if (leftOut !== undefined) context.printers.err.line(leftOut);
+  if (agents.some(({ state }) => state === "running"))
+    for (const { leftOut } of agents) if (leftOut !== undefined) context.printers.err.line(leftOut);
   await tellServed(context, options.folder, { leader: found.leader, started, movedTo: running.movedTo });
 }
 
 interface StartResult {
   readonly leader: string;
-  readonly started: readonly string[];
+  readonly started: readonly AgentProcess[];
   readonly movedTo: string | undefined;
 }
 
@@ -81,6 +83,9 @@ async function tellServed(
     places.map(async ({ id, address, dataFolder }) => ({ id, address, pid: await lockHolder(dataFolder) })),
   );
   const running = agents.filter(({ pid }) => pid !== undefined);
+  // They may have ended since they served.
+  if (running.length === 0 && started[0] !== undefined)
+    throw namingOldData(started[0].whyEnded, folder, movedTo);
   const foreground = await lockHolder(folder);
   const names = running.map(({ id, pid }) => `${id} (process ${pid ?? 0})`).join(", ");
   const runs = running.length === 1 ? "runs" : "run";
@@ -92,7 +97,7 @@ async function tellServed(
   const ids = new Set(all.flatMap(({ id, file }) => [id, ...(file?.agents ?? []).map((agent) => agent.id)]));
   const mayGrow = ids.size < 3 && places[0]?.file?.mechanism !== "pbft";
   const more = mayGrow ? threeAgents.filter((id) => !ids.has(id)).slice(0, 3 - ids.size) : [];
-  const result = { folder, leader, started, agents: running, movedTo };
+  const result = { folder, leader, started: started.map(({ id }) => id), agents: running, movedTo };
   context.result(result, [
     `${context.printers.out.paint("green", "✔")} ${names} ${how}, data in ${folder}${movedAside(movedTo)}`,
     `  Try:  npx quorate status${at} · put k v · watch k`,

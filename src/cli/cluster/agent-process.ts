@@ -73,7 +73,7 @@ export class AgentProcess {
   isSilent = false;
   /** When it began to listen, on `performance.now()`. */
   listeningAtMs = 0;
-  /** The error that it reported. */
+  /** The error that it reported, or how it ended if it had no time for that. */
   failure: Failure | undefined;
   readonly #options: AgentProcessOptions;
   #child: ChildProcess | undefined;
@@ -135,6 +135,11 @@ export class AgentProcess {
     return `${this.id} is not started: ${message} ${hint}`;
   }
 
+  /** Why the process that we started has ended, as the failure of our command. */
+  get whyEnded(): CommandFailure {
+    return failureOf(this.id, this.failure ?? this.#stopped());
+  }
+
   /** Resolves once it listens, however long it loads; at once if it runs already. Rejects with its error. */
   async start(): Promise<void> {
     if (this.#child !== undefined || this.#elsewhere !== undefined) return;
@@ -154,7 +159,9 @@ export class AgentProcess {
     this.#setState("starting");
     this.#exited = new Promise((resolve) => {
       child.once("exit", (code, signal) => {
+        const hasCrashed = this.#state === "running" && code !== 0 && !child.killed;
         this.#ended(signal === null ? `ended with code ${code ?? 0}` : endedBy(signal));
+        if (hasCrashed) this.failure ??= this.#stopped();
         resolve();
       });
       child.once("error", (error) => {
@@ -213,9 +220,7 @@ export class AgentProcess {
   /** Resolves to the reason once the process that we started has ended, also after `letGo`. */
   async untilEnded(): Promise<CommandFailure> {
     await this.#exited;
-    const hint = `See its log: ${this.logFile}`;
-    const failure = this.failure ?? refusal("INTERNAL", `It stopped: ${this.#ending}.`, hint).failure;
-    return failureOf(this.id, failure);
+    return this.whyEnded;
   }
 
   /** Records the result of a poll; undefined: it does not run. For our own child we ignore that, since we get its exit event. */
@@ -226,6 +231,11 @@ export class AgentProcess {
     this.isSilent = agent !== undefined && agent.status === undefined && this.status !== undefined;
     if (!this.isSilent) this.status = agent?.status;
     this.#options.onChange();
+  }
+
+  #stopped(): Failure {
+    const how = this.#ending === "" ? "" : `: ${this.#ending}`;
+    return refusal("INTERNAL", `It stopped${how}.`, `See its log: ${this.logFile}`).failure;
   }
 
   #openLog(): number {
@@ -312,6 +322,6 @@ function endedBy(signal: NodeJS.Signals): string {
 }
 
 /** An agent's failure as that of our command. */
-export function failureOf(agent: string, failure: Failure): CommandFailure {
+function failureOf(agent: string, failure: Failure): CommandFailure {
   return new CommandFailure({ ...failure, message: `${agent}: ${failure.message}` });
 }
