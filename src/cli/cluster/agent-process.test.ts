@@ -79,3 +79,18 @@ test("an agent whose process can't be started has the system's error, and no hin
   process.execPath = execPath;
   await expect(started).rejects.toMatchObject({ failure: { code: "ENOENT" } });
 });
+
+test.skipIf(process.platform === "win32")(
+  "an agent's error counts even if its exit is seen first",
+  async () => {
+    // The shell shares the agent's channel, and writes to it once we have reaped the agent.
+    const { agent } = agentThat(`
+    const report = JSON.stringify({ kind: "failed", failure: { code: "EIO", message: "The disk failed." } });
+    const script = 'while kill -0 $1; do :; done; echo "$0" >&3';
+    const stdio = ["ignore", "ignore", "ignore", 3];
+    require("node:child_process").spawn("/bin/sh", ["-c", script, report, process.pid], { stdio });
+    process.exit(1);
+  `);
+    await expect(agent.start()).rejects.toThrow("agent_1: The disk failed.");
+  },
+);

@@ -158,7 +158,8 @@ export class AgentProcess {
     this.#isReading = false;
     this.#setState("starting");
     this.#exited = new Promise((resolve) => {
-      child.once("exit", (code, signal) => {
+      // `exit` may come before its last message, which says why it failed.
+      child.once("close", (code, signal) => {
         const hasCrashed = this.#state === "running" && code !== 0 && !child.killed;
         this.#ended(signal === null ? `ended with code ${code ?? 0}` : endedBy(signal));
         if (hasCrashed) this.failure ??= this.#stopped();
