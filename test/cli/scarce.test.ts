@@ -54,6 +54,7 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     await place.up();
     const added = await place.runProcess(["members", "add", "b"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
     expect(added.stderr).toContain("b: The disk failed");
+    expect(added.stderr).toContain("run `quorate up --detach`, then repeat");
   });
 
   test("a second signal ends an agent that waits for its disk", async () => {

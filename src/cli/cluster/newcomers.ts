@@ -13,6 +13,7 @@ import type { CommandContext } from "../context.ts";
 import { type CommandFailure, refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { groupsToJoin } from "../other-groups.ts";
+import { dataHint } from "../places.ts";
 import type { AgentPlace, Reach } from "../../client/diagnosis/agent-place.ts";
 import { withProgress } from "../terminal/progress.ts";
 import { linkedAgents, queryFirst } from "../../client/diagnosis/query-agents.ts";
@@ -124,15 +125,20 @@ export async function startNewcomers(
     throw toRepeat(error);
   });
   const ending = new AbortController();
+  // If it votes already, the group may have no leader without it, and a repeat needs one.
+  const restart = `run \`quorate up --detach${dataHint(folder)}\`, then `;
   for (const agent of cluster.agents)
-    if (agent.listeningAtMs > 0) void agent.untilEnded().then((why) => ending.abort(toRepeat(why)));
+    if (agent.listeningAtMs > 0) void agent.untilEnded().then((why) => ending.abort(toRepeat(why, restart)));
   await cluster.letGo();
   const addresses = Object.fromEntries(places.map(({ id, address }) => [id, address]));
   return { addresses, ended: ending.signal };
 }
 
-function toRepeat(error: unknown): CommandFailure {
-  return withHint(error, (hint) => `Once that is fixed, repeat the command: it continues from here. ${hint}`);
+function toRepeat(error: unknown, first = ""): CommandFailure {
+  return withHint(
+    error,
+    (hint) => `Once that is fixed, ${first}repeat the command: it continues from here. ${hint}`,
+  );
 }
 
 /** If an earlier command was killed while it started this agent, the agent still loads its data, and then stops. */
