@@ -38,6 +38,8 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
       const { code, stderr } = await place.runProcess(["up", "-d"], "", { NODE_OPTIONS });
       expect([code, stderr]).toEqual([1, expect.stringContaining("agent_1: The disk failed")]);
     }
+    const tour = await place.runProcess(["tour", "--data", "tour"], "", { NODE_OPTIONS: "-r ./disk.cjs" });
+    expect(tour.stderr).toContain("The disk failed");
     // As by the OOM killer: before it serves, and after.
     const kill = `process.kill(process.pid, "SIGKILL")`;
     for (const dies of [

@@ -41,8 +41,8 @@ export async function awaitLeader(
   }
 }
 
-/** Stops the agents. One that failed just after its start has then said why, which tells more than our lost connection. */
-async function reportedFailure({ cluster }: RunningCluster): Promise<CommandFailure | undefined> {
+/** Stops the agents. One that failed after its start has then said why, which tells more than our lost connection. */
+export async function reportedFailure({ cluster }: RunningCluster): Promise<CommandFailure | undefined> {
   await cluster.stop();
   return cluster.agents.find(({ failure, listeningAtMs }) => failure !== undefined && listeningAtMs > 0)
     ?.whyEnded;

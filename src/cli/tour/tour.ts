@@ -17,6 +17,7 @@ import { firstPortOption, newCommand, upFolderOption, withCommands, withMechanis
 import { packageRoot } from "../package-root.ts";
 import { upFolder } from "../places.ts";
 import { counted } from "../../platform/numbers.ts";
+import { reportedFailure } from "../agents/await-leader.ts";
 import { nextCommands } from "../agents/up.ts";
 import { agentsCommand } from "./agents-tour.ts";
 import { byzantineTour, liarOnTour } from "./byzantine-tour.ts";
@@ -143,7 +144,7 @@ async function guide(
   } catch (error) {
     report.end();
     if (context.interrupts.aborted) return exitCodes.interrupted;
-    throw error;
+    throw (await reportedFailure(running)) ?? error;
   }
   if (!report.isWatched) return exitCodes.ok;
   const last = ["Agents are running.", `Try: ${nextCommands(running)}`];
