@@ -109,6 +109,7 @@ const commonUses = [
   ["cli/agents/up"],
   ["cli/gates/gates"],
   // A program that others bundle as CommonJS can't load commander, so the HTTP API must share no file with the commands.
+  // Keep it last: `chunkByUses` finds it there.
   ["http/server"],
 ];
 
