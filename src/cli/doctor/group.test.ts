@@ -181,6 +181,16 @@ describe("problems:", () => {
       ["warning: b has heard nothing from a leader for 9.00 s"],
     ],
     [
+      "one was cut off from the leader during its campaign: the others go on in their term",
+      [leaderless("b", { term: 4, lagMs: 9000 }), elsewhere("c"), unreached("a")],
+      ["warning: b has heard nothing from a leader for 9.00 s"],
+    ],
+    [
+      "a leader has lost its quorum to a later term",
+      [running("a"), leaderless("b", { term: 4 }), leaderless("c", { term: 4 })],
+      ["problem: no member leads in term 4", "warning: not in term 4: a in 3"],
+    ],
+    [
       "this machine is cut off",
       [leaderless("b"), unreached("a"), unreached("c")],
       [

@@ -1,6 +1,6 @@
 /** Compares what the members say of one group: its leader, quorum, lag and state. */
 import { groupDefault, groupOption } from "../../core/ids.ts";
-import { byzantineQuorum, quorumOf } from "../../core/quorum.ts";
+import { byzantineQuorum, neededOf, quorumOf } from "../../core/quorum.ts";
 import {
   afterContradiction,
   afterDivergence,
@@ -20,7 +20,7 @@ import {
 } from "./query-agents.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { type Finding, Findings, names } from "./findings.ts";
-import { checkQuorum, findLostLearners, type Voters } from "./quorum-findings.ts";
+import { checkQuorum, findLostLearners, sizesIn, type Voters } from "./quorum-findings.ts";
 import { grouped } from "../../platform/grouped.ts";
 
 /** A member may lag this much under load. */
@@ -164,7 +164,8 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
   const together = statuses.filter((member) => !alone.includes(member));
   compareLeaders(found, together, leader, views);
   checkQuorum(found, newest, voters);
-  for (const { id, status } of alone) {
+  // With the other mechanisms, such a member does not hear the leader, which `findLag` reports.
+  for (const { id, status } of alone.filter((member) => member.status.mechanism === "pbft")) {
     found.warning(
       `${id} has left for view ${status.term} alone, and does not vote until the others get there`,
       `They decide without it; if one of them fails, they change views first. To have it vote now, repeat this until they are in that view: quorate transfer${groupOption(group)}`,
@@ -197,20 +198,23 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
   compareDigests(found, statuses);
 }
 
-/** For pbft: the members that wait in a later view, while a quorum goes on with the leader. */
+/** The members that have no leader in a later term or view, while a quorum goes on with the leader. */
 function leftAlone(
   statuses: readonly MemberStatus[],
   leader: KnownLeader | undefined,
 ): readonly MemberStatus[] {
+  if (leader === undefined) return [];
   const following = statuses.filter(
-    ({ status }) => status.term === leader?.term && status.role !== "candidate",
+    ({ status }) => status.term === leader.term && status.leader === leader.id,
   );
+  // We may not reach the leader ourselves.
+  const together = new Set([leader.id, ...following.map(({ id }) => id)]);
   return statuses.filter(
     ({ status }) =>
-      status.mechanism === "pbft" &&
-      status.role === "candidate" &&
-      status.term > (leader?.term ?? Infinity) &&
-      following.length >= byzantineQuorum(status.members.length).quorum,
+      status.term > leader.term &&
+      (status.role === "candidate" || status.leader === undefined) &&
+      status.members.filter((id) => together.has(id)).length >=
+        neededOf(status.members.length, sizesIn(status)),
   );
 }
 

@@ -36,7 +36,7 @@ export function checkQuorum(found: Findings, status: GroupStatus, voters: Voters
 }
 
 /** PBFT needs more than a majority, because members may lie. */
-function sizesIn({ mechanism, members, quorums }: GroupStatus): QuorumSizes | undefined {
+export function sizesIn({ mechanism, members, quorums }: GroupStatus): QuorumSizes | undefined {
   if (mechanism !== "pbft") return quorums;
   const { quorum: needed } = byzantineQuorum(members.length);
   return { replicationQuorum: needed, electionQuorum: needed };
