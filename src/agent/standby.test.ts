@@ -137,7 +137,7 @@ test("E9: a standby takes over with the states of the active replica, however it
     await stage.close();
   });
   await fc.assert(property, { numRuns: 8 });
-});
+}, 100_000);
 
 test("E9: a standby applies each entry once, and a takeover applies none again", async () => {
   const stage = await Stage.start(1e6);

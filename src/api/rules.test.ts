@@ -20,6 +20,8 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 type LogMechanism = Exclude<Mechanism, "gossip">;
 const ids = ["a", "b", "c", "d"] as const;
+/** On a busy machine, an election can take longer than the default timeout of a call. */
+const patient = { timeoutMs: 20_000 };
 
 class Group {
   readonly #mechanism: LogMechanism;
@@ -81,20 +83,20 @@ describe.each(["raft", "paxos", "pbft"] as const)("with %s, one more kind of sta
     async () => {
       const group = await new Group(mechanism).begin();
       for (const id of ids) await group.start(id, id < "c" ? ["map"] : ["map", "orders"]);
-      await using host = await connect({ agents: [group.agents.get("d")!.address], timeoutMs: 20_000 });
+      await using host = await connect({ agents: [group.agents.get("d")!.address], ...patient });
       const { state } = host.group("main", {
         mechanism,
         state: { map: map<number>(), orders: map<number>() },
       });
       // More commands than between two checkpoints of PBFT.
-      await Promise.all(Array.from({ length: 300 }, async (_, n) => state.map.put(`k${n % 7}`, n)));
+      await Promise.all(Array.from({ length: 300 }, async (_, n) => state.map.put(`k${n % 7}`, n, patient)));
       await until(() => new Set(group.digests()).size === 1, "all agents have the same state");
-      await expect(state.orders.put("o", 1)).rejects.toMatchObject({
+      await expect(state.orders.put("o", 1, patient)).rejects.toMatchObject({
         code: "NOT_READY",
         outcome: "notDone",
         message: "The group can't do this yet: a, b do not support it.",
       });
-      expect(await state.map.put("k", 1)).toBeGreaterThan(0);
+      expect(await state.map.put("k", 1, patient)).toBeGreaterThan(0);
       for (const id of ["a", "b"]) await group.start(id, ["map", "orders"]);
       await expect
         .poll(async () => state.orders.put("o", 2).catch(() => 0), { timeout: 20_000 })

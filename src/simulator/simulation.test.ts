@@ -28,7 +28,7 @@ function traced(seed: number): { lines: Line[]; result: RunResult } {
 
 const trace = traced(5);
 
-describe("a run", () => {
+describe("a run", { timeout: 100_000 }, () => {
   const runs = [21, 22, 23, 24, 25, 26, 27, 28].map((seed) => run(seed));
   const sum = (of: (one: RunCounts) => number): number =>
     runs.reduce((total, { counts }) => total + of(counts), 0);

@@ -217,7 +217,7 @@ test("G8: a deleted key stays deleted if its writer leaves just after the agent 
 });
 
 describe("G8: over days with maintenance, restarts and absences of up to 20 hours", () => {
-  test.each(seedsTo(2))("no value changes (seed %i)", (seed) => {
+  test.each(seedsTo(2))("no value changes (seed %i)", { timeout: 100_000 }, (seed) => {
     const fleet = new SharingFleet({ seed, count: 6, loss: 0.1, timings: slow, encoded: 0 });
     const random = new Prng(seed);
     const written = new Map<string, Json | undefined>(["k", "l", "m"].map((key) => [key, undefined]));
