@@ -20,7 +20,7 @@ async function withRule(place: Workplace) {
   const as =
     (token: string) =>
     async (...args: string[]) =>
-      place.runProcess(args, "", { QUORATE_ACCESS_TOKEN: token });
+      place.runAs(token, args);
   const tokenOf = async (name: string) =>
     (await as(admin)("access", "token", name, "--role", "write")).stdout.trim();
   const [ann, bot] = await Promise.all([tokenOf("ann"), tokenOf("bot")]);
@@ -207,7 +207,7 @@ test("the first rule signs out browsers that signed in before it", { timeout: 60
     body,
   });
   const { token } = (await answer.json()) as { token: string };
-  const me = async () => place.runProcess(["access", "me"], "", { QUORATE_ACCESS_TOKEN: token });
+  const me = async () => place.runAs(token, ["access", "me"]);
   expect((await me()).stdout).toContain("ann has the role write");
   expect((await place.run(["access"])).stdout).toContain("browsers: 1");
   await place.json(["gates", "rule", "refund:*", "--of", "ann"]);

@@ -108,7 +108,7 @@ describe.each([
     const as =
       (token: string, key = "") =>
       async (...args: string[]) =>
-        place.runProcess(args, "", { QUORATE_ACCESS_TOKEN: token, QUORATE_SIGNING_KEY: key });
+        place.runAs(token, args, key);
     const admin = as((rule["admin"] as { token: string }).token);
     const tokenOf = async (name: string) =>
       (await admin("access", "token", name, "--role", "write")).stdout.trim();

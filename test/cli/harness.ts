@@ -92,6 +92,8 @@ export class Running {
 
 /** Commands that start no agent, and use neither standard input nor signals. */
 const asks: ReadonlySet<string | undefined> = new Set([
+  "access",
+  "attest",
   "backup",
   "cas",
   "cert",
@@ -107,6 +109,7 @@ const asks: ReadonlySet<string | undefined> = new Set([
   "keys",
   "leases",
   "list",
+  "login",
   "members",
   "propose",
   "put",
@@ -118,6 +121,7 @@ const asks: ReadonlySet<string | undefined> = new Set([
   "transact",
   "transfer",
   "vote",
+  "who",
 ]);
 
 /** The exceptions among their subcommands: these start programs, or use the process's own streams or signals. */
@@ -144,6 +148,7 @@ export class Workplace implements AsyncDisposable {
   readonly #running: Running[] = [];
   readonly #program: string;
   #served: AgentRuntime | undefined;
+  #lastWithToken: Promise<unknown> = Promise.resolve();
 
   /** `program`: an earlier release's `quorate`, instead of the current one. */
   constructor(program: string = todaysProgram) {
@@ -184,6 +189,19 @@ export class Workplace implements AsyncDisposable {
     };
     const code = await run(args, world, signal);
     return { code, stdout, stderr };
+  }
+
+  /** Like `run`, with a token and a signing key. Such commands take turns, because they read those from this process's environment. */
+  async runAs(token: string, args: readonly string[], signingKey = ""): Promise<Finished> {
+    const environment = { QUORATE_ACCESS_TOKEN: token, QUORATE_SIGNING_KEY: signingKey };
+    const finished = this.#lastWithToken.then(async () => {
+      Object.assign(process.env, environment);
+      return this.run(args).finally(() => {
+        for (const name of Object.keys(environment)) delete process.env[name];
+      });
+    });
+    this.#lastWithToken = finished;
+    return finished;
   }
 
   /** Runs a command to its end in its own process. */

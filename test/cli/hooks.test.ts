@@ -101,9 +101,7 @@ test(
     });
     expect(await ann.edit("b.ts")).toBe("");
     expect(await ann.edit("a.ts")).toBe("");
-    expect((await place.runProcess(["who", "a.ts"])).stdout).toMatch(
-      /^claude-1 has a.ts .* has edited it .*\n$/,
-    );
+    expect((await place.run(["who", "a.ts"])).stdout).toMatch(/^claude-1 has a.ts .* has edited it .*\n$/);
     expect(await patch("./x/../a.ts")).toContain('"deny"');
     git("commit", "-qm", "a", "a.ts");
     expect(await patch("a.ts")).toBe("");
@@ -156,7 +154,7 @@ test(
       expect(await bob.shell(() => bob.write("b.ts"))).toMatch(/by hand.ts.*b.ts/);
     });
     expect(both).toContain("b.ts");
-    expect((await place.runProcess(["who"])).stdout).toMatch(/^claude-1 has a.ts [^\n]*\n$/);
+    expect((await place.run(["who"])).stdout).toMatch(/^claude-1 has a.ts [^\n]*\n$/);
 
     // The next session gets ann's name, but not her notes.
     await bob.shell(() => bob.write("a.ts"));
@@ -358,7 +356,7 @@ test("a session in a submodule starts the agent of the repository around it", sl
   await server.call("take_area", { areas: ["sub/a.ts"], intent: "x" });
   // If it has started an agent of its own, that must not outlive the test.
   await place.run(["down", "--data", "sub/.quorate"]);
-  expect((await place.runProcess(["who"])).stdout).toContain("claude-1 has sub/a.ts");
+  expect((await place.run(["who"])).stdout).toContain("claude-1 has sub/a.ts");
 });
 
 test("the hooks of a worktree find an agent in the same subfolder of the main one", slow, async () => {
@@ -395,7 +393,7 @@ test("an agent that stood still does not run the hooks that gave up on it", slow
     .send("PreToolUse", { tool_name: "Write", tool_input: { file_path: "a.ts" } })
     .finally(() => process.kill(pids[0]!, "SIGCONT"));
   expect(late).toContain("gave no answer");
-  expect((await place.runProcess(["who"])).stdout).not.toContain("a.ts");
+  expect((await place.run(["who"])).stdout).not.toContain("a.ts");
 });
 
 test("a shell that makes a link has not changed its target", slow, async () => {
@@ -456,7 +454,7 @@ test("a checkout after a commit undoes nothing, and no shell is blamed for a per
   writeFileSync("b.ts", "a person's");
   await bob.shell(() => {});
   await bob.shell(() => git("checkout", "b.ts"));
-  expect((await place.runProcess(["who", "b.ts"])).stdout).not.toContain("claude-2");
+  expect((await place.run(["who", "b.ts"])).stdout).not.toContain("claude-2");
 
   await ann.edit("a.ts");
   // Git counts whole seconds.

@@ -90,7 +90,7 @@ test(
     await bob.call("take_area", { areas: ["docs"], intent: "guide" });
     expect(await bob.call("take_area", { ...auth, wait: true })).toContain("You are in line");
     await expect
-      .poll(async () => (await place.runProcess(["who"])).stdout, soon)
+      .poll(async () => (await place.run(["who"])).stdout, soon)
       .toContain("claude-2 waits for src/auth");
     expect(await ann.call("take_area", { areas: ["docs"], intent: "x", wait: true })).toMatch(
       /^ERROR claude-1 would wait for claude-2, who waits for claude-1/,
@@ -227,7 +227,7 @@ test("who, asked about a path, shows its holders in every worktree", slow, async
   await ann.call("take_area", auth);
   await using bob = await host(join(place.folder, "one"));
   await bob.call("take_area", auth);
-  const typed = async (area: string) => (await place.runProcess(["who", area])).stdout;
+  const typed = async (area: string) => (await place.run(["who", area])).stdout;
   for (const ask of [
     typed,
     ...[ann, bob].map((each) => async (area: string) => each.call("who", { area })),
@@ -331,7 +331,7 @@ test("an agent that is killed late in a wait is started again during that wait",
   await ann.call("take_area", auth);
   const waiting = bob.call("take_area", { ...auth, wait: true });
   // Unlike a tool, this command starts no agent.
-  const who = async () => (await place.runProcess(["who"])).stdout;
+  const who = async () => (await place.run(["who"])).stdout;
   await expect.poll(who, soon).toMatch(/waits for src\/auth for (?![012] s)/);
   process.kill(agents[0]!.pid, "SIGKILL");
   await expect.poll(who, soon).toContain("claude-2");

@@ -24,8 +24,7 @@ async function withRule(place: Workplace, agents: number) {
   const { admin } = (await place.json(["gates", "rule", "refund:*", "--needs", "1", "--of", "ann,bob"])) as {
     admin: { token: string };
   };
-  const asAdmin = async (...args: string[]): Promise<string> =>
-    (await place.runProcess(args, "", { QUORATE_ACCESS_TOKEN: admin.token })).stdout;
+  const asAdmin = async (...args: string[]): Promise<string> => (await place.runAs(admin.token, args)).stdout;
   const linkFor = async (name: string, ...more: string[]): Promise<string> =>
     (JSON.parse(await asAdmin("login", name, "--json", ...more)) as { link: string }).link;
   return { pids, asAdmin, linkFor };
