@@ -210,6 +210,23 @@ describe("a sender", () => {
     expect([sentWords(world), world.failures]).toEqual([[`sent 10 to ${peer}: failed`], []]);
   });
 
+  it("D37: pauses, and says why, if the snapshot that replaces an unreadable one can't be read either", () => {
+    const world = sender();
+    const open = world.snapshots.open.bind(world.snapshots);
+    world.snapshots.open = (name, mode) => {
+      if (mode === "existing") throw new DiskError("EIO", "i/o error");
+      return open(name, mode);
+    };
+    for (const index of [10, 11]) {
+      world.transfer(peer, index);
+      world.apply(index + 1);
+    }
+    expect(world.core.base?.index).toBe(11);
+    expect(world.group.status().snapshotFailure).toContain("can't read it");
+    world.advance(limits.snapshotPausedMsMax * 1000);
+    expect([world.core.base?.index, world.group.status().snapshotFailure]).toEqual([12, undefined]);
+  });
+
   it("D36: does not take its base for damaged if a peer asks for a snapshot that it never had", () => {
     const world = sender();
     world.hear(ask({ ...offerOf(world), index: logIndex(9) }, 0, 1));

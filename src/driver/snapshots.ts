@@ -72,6 +72,8 @@ export class GroupSnapshots {
   #lastFailure: string | undefined;
   /** The base can't be read, so another snapshot is due as soon as an entry after it is applied. */
   #damaged = false;
+  /** The last snapshot that replaced a damaged one. */
+  #replacement: LogIndex | undefined;
   /** A snapshot was taken or received since we last deleted files. */
   #hasNewFile = false;
   /** A file that only a peer still needs. */
@@ -300,6 +302,7 @@ export class GroupSnapshots {
       this.#takingFailed(taking.index, new Error("this member does not know yet who the members are"));
       return;
     }
+    if (this.#damaged) this.#replacement = snapshot.index;
     this.#damaged = false;
     this.#group.options.observer.snapshotNews({ kind: "taken", snapshot });
   }
@@ -439,6 +442,9 @@ export class GroupSnapshots {
   noteDamaged(index: LogIndex): void {
     if (index !== this.#group.core.base?.index || this.#damaged) return;
     this.#damaged = true;
+    this.#lastFailure = "its file is damaged, or the disk can't read it";
+    // The next file would probably fare no better.
+    if (index === this.#replacement) this.#pausedUntil = this.#group.host.now.monotonic + pausedMicros;
     this.#group.options.observer.snapshotNews({ kind: "damaged", index });
     this.#group.touch();
   }

@@ -22,7 +22,7 @@ export const metrics = {
   quorate_disk_full: ["gauge", "1 if the disk has no room, so that this agent decides nothing."],
   quorate_snapshot_failing: [
     "gauge",
-    "1 if this agent can't take a snapshot, or store one that it needs to catch up.",
+    "1 if this agent can't take a snapshot, read its own, or store one that it needs to catch up.",
   ],
   quorate_is_leader: ["gauge", "1 if this agent leads the group."],
   quorate_has_leader: ["gauge", "1 if this member knows who leads the group."],
