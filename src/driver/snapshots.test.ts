@@ -204,6 +204,20 @@ describe("a snapshot that can't be taken", () => {
     expect(world.failures).toEqual([]);
   });
 
+  it("D30: because its sync hangs, is reported until that ends", () => {
+    const held: (() => void)[] = [];
+    const world = worldOf({ snapshots: new MemoryDisk({ soon: (task) => held.push(task) }) });
+    world.apply(10);
+    world.advance(10_000_000);
+    expect(world.group.status().snapshotFailure, "it has grown").toBeUndefined();
+    world.advance(20_000_000);
+    expect(world.group.status().snapshotFailure).toContain("hangs");
+    expect(world.told).toContain("notTaken 10");
+    for (const task of held) task();
+    world.settle();
+    expect([world.core.base?.index, world.group.status().snapshotFailure]).toEqual([10, undefined]);
+  });
+
   it("D30: because the core can't use it yet, is reported to the caller, and its file is deleted", () => {
     const world = worldOf();
     world.core.onTaken = () => {};

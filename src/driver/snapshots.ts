@@ -20,6 +20,8 @@ import { SnapshotSender } from "./snapshot-sender.ts";
 import { transfersAddedIn, type TransferMessage } from "./transfer-messages.ts";
 
 const pausedMicros = microsFromMs(limits.snapshotPausedMsMax);
+/** A snapshot that has not grown in this time is reported. */
+const stalledMicros = microsFromMs(10_000);
 const checkAgainMicros = microsFromMs(limits.transferAnswerMsMax);
 /** An early snapshot is due once the log has this share of the last snapshot's size. */
 const earlyShare = 1 / 4;
@@ -33,6 +35,10 @@ interface Taking {
   readonly hash: RunningHash | undefined;
   writer: SnapshotWriter | undefined;
   result: TakeResult | undefined;
+  /** When to check that it makes progress. */
+  checkAt: number;
+  /** How much was written at the last check. */
+  checkedBytes: number;
 }
 
 /** A received snapshot that is being hashed. */
@@ -99,7 +105,8 @@ export class GroupSnapshots {
     const { monotonic } = this.#group.host.now;
     const paused = this.#pausedUntil > monotonic ? this.#pausedUntil : never;
     const early = this.#earlyFrom > monotonic ? this.#earlyFrom : never;
-    return Math.min(this.sending.deadline, this.receiving.deadline, paused, early) as Micros;
+    const check = this.#taking?.checkAt ?? never;
+    return Math.min(this.sending.deadline, this.receiving.deadline, paused, early, check) as Micros;
   }
 
   /** Why the last snapshot failed, or the next one will. */
@@ -135,6 +142,7 @@ export class GroupSnapshots {
   wake(): void {
     this.sending.wake();
     this.receiving.wake();
+    if (this.#taking !== undefined) this.#checkProgress(this.#taking);
   }
 
   /** Takes a snapshot, or returns an existing one that is as new. Calls `done` asynchronously. */
@@ -261,7 +269,16 @@ export class GroupSnapshots {
     host.activate(this.#group);
     const { applied: index, appliedBytes } = applying;
     const hash = hashSnapshot?.();
-    const taking: Taking = { index, appliedBytes, hash, writer: undefined, result: undefined };
+    const checkAt = host.now.monotonic + stalledMicros;
+    const taking: Taking = {
+      index,
+      appliedBytes,
+      hash,
+      writer: undefined,
+      result: undefined,
+      checkAt,
+      checkedBytes: 0,
+    };
     this.#taking = taking;
     const done = (result: TakeResult): void => {
       taking.result = result;
@@ -280,6 +297,20 @@ export class GroupSnapshots {
         error: thrown instanceof Error ? thrown : new Error("a machine threw something"),
       });
     }
+  }
+
+  /** The disk watch sees only the journal, which may go on while a sync of this file hangs. The snapshot may still succeed. */
+  #checkProgress(taking: Taking): void {
+    const { host, options } = this.#group;
+    if (host.now.monotonic < taking.checkAt) return;
+    const bytes = taking.writer?.byteLength ?? 0;
+    const hangs = bytes === taking.checkedBytes && taking.result === undefined;
+    taking.checkedBytes = bytes;
+    taking.checkAt = host.now.monotonic + (hangs ? pausedMicros : stalledMicros);
+    if (!hangs) return;
+    const error = new Error("the disk hangs in a sync of its file");
+    this.#lastFailure = error.message;
+    options.observer.snapshotNews({ kind: "notTaken", index: taking.index, error });
   }
 
   #endTaking(): void {

@@ -46,6 +46,11 @@ export class SnapshotWriter {
     drafts.schedule(() => this.#step());
   }
 
+  /** Written so far. */
+  get byteLength(): number {
+    return this.#snapshot.byteLength;
+  }
+
   /** Aborts without calling `done`. */
   end(): void {
     this.#draft.end("remove");
