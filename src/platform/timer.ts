@@ -3,10 +3,13 @@ const stretchMsMax = 2 ** 31 - 1;
 
 /** Runs `task` once, after `delayMs` or a little later. Supports delays of any length, since users choose them. Starts unreferenced. */
 export class Timer {
+  readonly #stepMs: number;
   #timeout: NodeJS.Timeout;
   #isReferenced = false;
 
-  constructor(delayMs: number, task: () => void) {
+  /** It waits in steps of `stepMs`. However long this process is suspended, that counts as one step. */
+  constructor(delayMs: number, task: () => void, stepMs: number = stretchMsMax) {
+    this.#stepMs = stepMs;
     this.#timeout = this.#arm(delayMs, task);
   }
 
@@ -27,9 +30,14 @@ export class Timer {
   }
 
   #arm(delayMs: number, task: () => void): NodeJS.Timeout {
-    const goOn = (): void => void (this.#timeout = this.#arm(delayMs - stretchMsMax, task));
-    const isLong = delayMs > stretchMsMax;
-    const timeout = setTimeout(isLong ? goOn : task, isLong ? stretchMsMax : delayMs);
+    const goOn = (): void => void (this.#timeout = this.#arm(delayMs - this.#stepMs, task));
+    const isLong = delayMs > this.#stepMs;
+    const timeout = setTimeout(isLong ? goOn : task, isLong ? this.#stepMs : delayMs);
     return this.#isReferenced ? timeout : timeout.unref();
   }
+}
+
+/** A time limit for a child process. After Ctrl-Z, a plain timer would fire before the child's waiting answer is read. */
+export function childTimer(delayMs: number, task: () => void): Timer {
+  return new Timer(delayMs, task, 500).ref();
 }

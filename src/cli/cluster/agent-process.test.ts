@@ -54,6 +54,21 @@ test("there is no timeout while an agent loads its state", async () => {
   await agent.kill();
 });
 
+test("the time in which we are suspended does not count against an agent's start or stop", async () => {
+  const { agent } = agentThat(`
+    process.send({ kind: "listening", id: "agent_1", address: "127.0.0.1:1" });
+    process.on("message", () => process.exit(0));
+  `);
+  // After a suspension, all pending timers fire before any message is read.
+  const started = agent.start();
+  vi.runOnlyPendingTimers();
+  await started;
+  const stopped = agent.stop();
+  vi.runOnlyPendingTimers();
+  await stopped;
+  expect(agent.note).toBe("ended with code 0");
+});
+
 test("an agent that never reports is killed", async () => {
   const { agent } = agentThat("setInterval(() => {}, 1000);");
   const started = agent.start();

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 
 import type { GroupStatus } from "../../net/gateway.ts";
+import { childTimer, type Timer } from "../../platform/timer.ts";
 import { CommandFailure, type Failure, failureFrom, isDataLoss, refusal } from "../failure.ts";
 import { mainFile } from "../package-root.ts";
 import type { AgentFolder } from "./cluster-folder.ts";
@@ -80,7 +81,7 @@ export class AgentProcess {
   #exited: Promise<void> = Promise.resolve();
   #state: AgentState = "down";
   #isReading = false;
-  #reportTimer: NodeJS.Timeout | undefined;
+  #reportTimer: Timer | undefined;
   #ending = "";
   /** Set while another process runs it. */
   #elsewhere: Pick<SeenAgent, "pid"> | undefined;
@@ -197,9 +198,9 @@ export class AgentProcess {
     const child = this.#child;
     if (child === undefined) return;
     tell(child, "stop");
-    const timer = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
+    const timer = childTimer(stopMsMax, () => child.kill("SIGKILL"));
     await this.#exited;
-    clearTimeout(timer);
+    timer.clear();
   }
 
   /** Lets it run on without this process. */
@@ -264,10 +265,10 @@ export class AgentProcess {
       });
     });
     const silent = new Promise<void>((resolve) => {
-      this.#reportTimer = setTimeout(resolve, silentMsMax);
+      this.#reportTimer = childTimer(silentMsMax, resolve);
     });
     await Promise.race([listening, this.#exited, silent]);
-    clearTimeout(this.#reportTimer);
+    this.#reportTimer?.clear();
     if (this.#state === "running") return;
     this.failure ??= refusal(
       "INTERNAL",
@@ -283,7 +284,7 @@ export class AgentProcess {
     if (this.#child === undefined && message.kind !== "failed") return;
     switch (message.kind) {
       case "reading":
-        clearTimeout(this.#reportTimer);
+        this.#reportTimer?.clear();
         this.#isReading = true;
         this.#options.onChange();
         return;

@@ -35,6 +35,13 @@ test("a disk that hangs does not block the command, and no file is left either",
   expect(readdirSync(folder)).toEqual([]);
 });
 
+test("the time in which the command is suspended does not count against the disk", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  const probed = probeSyncs(temporaryFolder());
+  vi.runOnlyPendingTimers().useRealTimers();
+  expect((await probed).kind).toBe("synced");
+});
+
 test("a probe that can't start for lack of files fails with the system's error", async () => {
   // Node then returns a child without pipes.
   const start = vi.spyOn(ChildProcess.prototype as ChildProcess & { spawn(): void }, "spawn");

@@ -9,6 +9,7 @@ import { join } from "node:path";
 
 import { limits } from "../../core/limits.ts";
 import { syncReport, type SyncReport } from "../../files/sync-times.ts";
+import { childTimer } from "../../platform/timer.ts";
 
 export type SyncProbeResult =
   | { readonly kind: "synced"; readonly syncs: SyncReport }
@@ -38,14 +39,14 @@ export async function probeSyncs(folder: string): Promise<SyncProbeResult> {
     if (child.pid === undefined) return;
     let text = "";
     child.stdout.setEncoding("utf8").on("data", (part: string) => (text += part));
-    const late = setTimeout(() => {
+    const late = childTimer(timeoutMs, () => {
       child.removeAllListeners("close").kill("SIGKILL");
       child.stdout.destroy();
       child.unref();
       resolve({ kind: "hangs", ms: timeoutMs });
-    }, timeoutMs);
+    });
     child.once("close", () => {
-      clearTimeout(late);
+      late.clear();
       resolve(probedFrom(text));
     });
   });
