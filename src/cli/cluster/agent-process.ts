@@ -138,7 +138,7 @@ export class AgentProcess {
 
   /** Why the process that we started has ended, as the failure of our command. */
   get whyEnded(): CommandFailure {
-    return failureOf(this.id, this.failure ?? this.#stopped());
+    return failureOf(this.id, this.failure ?? this.#unexplained("It stopped"));
   }
 
   /** Resolves once it listens, however long it loads; at once if it runs already. Rejects with its error. */
@@ -163,7 +163,7 @@ export class AgentProcess {
       child.once("close", (code, signal) => {
         const hasCrashed = this.#state === "running" && code !== 0 && !child.killed;
         this.#ended(signal === null ? `ended with code ${code ?? 0}` : endedBy(signal));
-        if (hasCrashed) this.failure ??= this.#stopped();
+        if (hasCrashed) this.failure ??= this.#unexplained("It stopped");
         resolve();
       });
       child.once("error", (error) => {
@@ -235,9 +235,8 @@ export class AgentProcess {
     this.#options.onChange();
   }
 
-  #stopped(): Failure {
-    const how = this.#ending === "" ? "" : `: ${this.#ending}`;
-    return refusal("INTERNAL", `It stopped${how}.`, `See its log: ${this.logFile}`).failure;
+  #unexplained(what: string, how = this.#ending): Failure {
+    return refusal("INTERNAL", `${what}${how && `: ${how}`}.`, `See its log: ${this.logFile}`).failure;
   }
 
   #openLog(): number {
@@ -270,12 +269,8 @@ export class AgentProcess {
     await Promise.race([listening, this.#exited, silent]);
     this.#reportTimer?.clear();
     if (this.#state === "running") return;
-    this.failure ??= refusal(
-      "INTERNAL",
-      `It did not start: ${this.#ending || "it took too long"}.`,
-      `See its log: ${this.logFile}`,
-    ).failure;
-    const failure = failureOf(this.id, this.failure);
+    this.failure ??= this.#unexplained("It did not start", this.#ending || "it took too long");
+    const failure = this.whyEnded;
     await this.kill();
     throw failure;
   }
