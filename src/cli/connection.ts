@@ -72,7 +72,11 @@ export async function rightsIn({ log, call }: OpenLog): Promise<OwnRights> {
 }
 
 /** Opens the group through the agents that the options name, or only through the agent `to`. Rejects if none answers. */
-export async function openLog(options: GroupOptions, context: CommandContext, to?: string): Promise<OpenLog> {
+export async function openLog(
+  options: GroupOptions,
+  context: Pick<CommandContext, "interrupts">,
+  to?: string,
+): Promise<OpenLog> {
   const reach = reachOf(options, to === undefined ? undefined : [placeNamed(to, agentPlaces(options))]);
   const call = { timeoutMs: options.timeout, signal: context.interrupts };
   return openThrough(

@@ -27,13 +27,17 @@ interface Leaderless {
 /** Resolves with the leader, or after a timeout with the reason why there is none. Rejects at Ctrl-C and other errors. */
 export async function awaitLeader(
   running: RunningCluster,
-  context: CommandContext,
+  context: Pick<CommandContext, "interrupts">,
 ): Promise<Leader | Leaderless> {
   const sinceMs = performance.now();
   try {
     return await servingLeader(running.folder, leaderlessMsMax, context);
   } catch (error) {
-    if (context.interrupts.aborted) throw error;
+    // If this process was suspended, its time ran out although the agents serve.
+    const found = await servingLeader(running.folder, answerMsMax, context).catch((last: unknown) => {
+      if (context.interrupts.aborted) throw last;
+    });
+    if (found !== undefined) return found;
     const { code } = failureFrom(error);
     if (code === "CANNOT_CONNECT") throw (await reportedFailure(running)) ?? error;
     if (!["NO_QUORUM", "TIMEOUT"].includes(code)) throw error;
@@ -52,7 +56,7 @@ export async function reportedFailure({ cluster }: RunningCluster): Promise<Comm
 export async function servingLeader(
   folder: string,
   timeout: number,
-  context: CommandContext,
+  context: Pick<CommandContext, "interrupts">,
 ): Promise<Leader> {
   await using connection = await openLog({ data: folder, agent: [], timeout }, context);
   await connection.log.ready(connection.call);

@@ -1,0 +1,28 @@
+/** When `up` stops waiting for a leader. Method: an agent in this process, and timers that fire only on request. */
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { temporaryFolder } from "../../../test/support/runtime.ts";
+import { Agent } from "../../api/agent-face.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import type { RunningCluster } from "../cluster/running-cluster.ts";
+import { awaitLeader } from "./await-leader.ts";
+
+const context = { interrupts: new AbortController().signal };
+
+async function agentAmong(members: readonly string[]) {
+  const folder = join(temporaryFolder(), "a");
+  Agent.init({ id: "a", dataDir: folder });
+  const agent = await Agent.start({ id: "a", dataDir: folder, listen: "127.0.0.1:0" });
+  onTestFinished(async () => agent.close());
+  return { folder, group: agent.group("main", { mechanism: "raft", members }) };
+}
+
+test("agents that serve are found although the time ran out during a suspension", async () => {
+  const { folder, group } = await agentAmong(["a"]);
+  await group.ready();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const found = awaitLeader({ folder, cluster: new Cluster([]) } as RunningCluster, context);
+  onTestFinished(() => void vi.useRealTimers());
+  vi.runOnlyPendingTimers();
+  expect(await found).toMatchObject({ leader: "a" });
+});
