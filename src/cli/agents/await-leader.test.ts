@@ -1,4 +1,5 @@
-/** When `up` stops waiting for a leader. Method: an agent in this process, and timers that fire only on request. */
+/** When `up` stops waiting for a leader. Method: an agent in this process, fake timers, and processes that send an agent's messages. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
@@ -25,4 +26,25 @@ test("agents that serve are found although the time ran out during a suspension"
   onTestFinished(() => void vi.useRealTimers());
   vi.runOnlyPendingTimers();
   expect(await found).toMatchObject({ leader: "a" });
+});
+
+// The test's time limit is below that of the wait.
+test("the wait ends once too few agents are left", { timeout: 19_000 }, async () => {
+  const voters = ["a", "b", "c"];
+  const { folder } = await agentAmong(voters);
+  const program = join(temporaryFolder(), "agent.cjs");
+  writeFileSync(program, 'process.send({ kind: "listening" }); process.on("message", () => process.exit());');
+  const places = voters.map((id) => ({
+    id,
+    address: "",
+    dataFolder: folder,
+    logFile: `${program}.log`,
+    program,
+  }));
+  const cluster = new Cluster(places);
+  onTestFinished(async () => cluster.stop());
+  await cluster.start({ count: 2, voters }, context.interrupts);
+  await Promise.all(cluster.agents.slice(1).map(async (agent) => agent.kill()));
+  const found = await awaitLeader({ folder, cluster } as RunningCluster, context);
+  expect(found).toMatchObject({ error: { failure: { code: "NO_QUORUM" } } });
 });

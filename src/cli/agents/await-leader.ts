@@ -9,6 +9,7 @@ import { agentPlaces } from "../places.ts";
 import { names } from "../../client/diagnosis/findings.ts";
 import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
 import { duration } from "../../platform/numbers.ts";
+import { controllerUnder } from "../../platform/signals.ts";
 
 /** An election takes a fraction of this, even on a busy machine. */
 const leaderlessMsMax = 20_000;
@@ -24,24 +25,30 @@ interface Leaderless {
   readonly waitsForRemoteMembers: boolean;
 }
 
-/** Resolves with the leader, or after a timeout with the reason why there is none. Rejects at Ctrl-C and other errors. */
+/** Resolves with the leader, or with the reason why there is none: after a timeout, or once too many agents have ended. Rejects at Ctrl-C and other errors. */
 export async function awaitLeader(
   running: RunningCluster,
   context: Pick<CommandContext, "interrupts">,
 ): Promise<Leader | Leaderless> {
   const sinceMs = performance.now();
+  const waiting = controllerUnder(context.interrupts);
+  void running.cluster.tooFewLeft.then(() => waiting.abort());
   try {
-    return await servingLeader(running.folder, leaderlessMsMax, context);
+    return await servingLeader(running.folder, leaderlessMsMax, { interrupts: waiting.signal });
   } catch (error) {
+    if (context.interrupts.aborted) throw error;
     // If this process was suspended, its time ran out although the agents serve.
     const found = await servingLeader(running.folder, answerMsMax, context).catch((last: unknown) => {
       if (context.interrupts.aborted) throw last;
     });
     if (found !== undefined) return found;
     const { code } = failureFrom(error);
-    if (code === "CANNOT_CONNECT") throw (await reportedFailure(running)) ?? error;
-    if (!["NO_QUORUM", "TIMEOUT"].includes(code)) throw error;
-    return explained(running, performance.now() - sinceMs);
+    const isAnyUp = running.cluster.agents.some(({ state }) => state === "running");
+    if (code === "CANNOT_CONNECT" || !isAnyUp) throw (await reportedFailure(running)) ?? error;
+    if (!["NO_QUORUM", "TIMEOUT", "ABORTED"].includes(code)) throw error;
+    return await explained(running, performance.now() - sinceMs);
+  } finally {
+    waiting.abort();
   }
 }
 

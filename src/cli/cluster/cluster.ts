@@ -19,6 +19,8 @@ export class Cluster {
   readonly #options: ClusterStart;
   /** Called whenever an agent's state or status changes. */
   onChange: () => void = () => {};
+  /** Resolves once fewer voters run than `start` needed. */
+  tooFewLeft: Promise<void> = new Promise(() => {});
 
   constructor(places: readonly AgentFolder[], options: ClusterStart = {}) {
     this.#options = options;
@@ -54,6 +56,11 @@ export class Cluster {
     interrupts.addEventListener("abort", giveUp);
     const started = await Promise.allSettled(this.agents.map(async (agent) => agent.start()));
     interrupts.removeEventListener("abort", giveUp);
+    const { count, voters } = needed === "all" ? { count: Infinity, voters: [] } : needed;
+    const left = (): number => voters.filter((id) => this.agent(id)?.state === "running").length;
+    this.tooFewLeft = new Promise((resolve) => {
+      for (const agent of this.agents) void agent.untilEnded().then(() => left() < count && resolve());
+    });
     if (started.every((result) => result.status === "fulfilled")) return;
     if (interrupts.aborted || this.agents.some((agent) => agent.wasInterrupted)) {
       await this.stop();
@@ -67,7 +74,6 @@ export class Cluster {
       result.status === "rejected" ? [result.reason] : [],
     );
     const isAnyUp = all.some((agent) => agent.state === "running" && !agent.isElsewhere);
-    const { count, voters } = needed === "all" ? { count: Infinity, voters: [] } : needed;
     const up = all.filter(({ id }, at) => voters.includes(id) && started[at]?.status === "fulfilled").length;
     if (isAnyUp && up >= count) return;
     await this.stop();
