@@ -95,6 +95,7 @@ function person() {
 /** A link signs in only at a click, because chat and mail programs open links by themselves. */
 function login() {
   const [code, name] = [linked("login"), linked("name")];
+  const newLink = html`<p>Ask an admin for a link: <code>quorate login NAME</code> prints one.</p>`;
   if (code !== undefined && name !== undefined) {
     const go = () => void send(async () => signIn(name, code));
     const signedIn = state.overview?.me.name;
@@ -103,13 +104,14 @@ function login() {
       <p>This link works once. This browser stays signed in until you sign out.</p>
       <p class="buttons"><button class="yes" disabled=${state.isSending} onClick=${go}>Sign in</button></p>
       <p class="bad" role="alert">${state.failure}</p>
+      ${state.failure && newLink}
       ${signedIn && html`<p><a href="#">Stay signed in as ${text(signedIn)}</a></p>`}
     </section>`;
   }
   if (!isSignedOut(state.problem)) return undefined;
   return html`<section class="card">
     <h2>You are not signed in</h2>
-    <p>Ask an admin for a link: <code>quorate login NAME</code> prints one.</p>
+    ${newLink}
   </section>`;
 }
 

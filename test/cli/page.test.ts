@@ -68,6 +68,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await shows(page, "Needs you");
     await press(preview, "Sign in");
     await shows(preview, "This link was used already");
+    await shows(preview, "Ask an admin for a link");
     await expectSound(preview);
     await preview.goto(await linkFor("bob"));
     await shows(preview, "Sign in as bob");
