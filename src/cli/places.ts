@@ -18,6 +18,7 @@ import { Credentials } from "../net/tls/credentials.ts";
 import {
   type AgentFolder,
   agentFoldersIn,
+  clusterFileIn,
   isAgentFolder,
   dataFoldersIn,
   readAgents,
@@ -122,10 +123,12 @@ export function dataHint(folder: string): string {
   return isNearest(folder) ? "" : ` --data ${shellQuoted(folder)}`;
 }
 
-/** The command that starts these agents. `up` finds only agents whose folder is named after them. */
+/** The command that starts these agents. `up` finds only agents whose folder is named after them, and no command starts one of `Agent.init`. */
 export function startCommand(agents: readonly Pick<AgentPlace, "id" | "dataFolder">[]): string {
   const [{ id, dataFolder } = {}] = agents;
   if (dataFolder === undefined) return "quorate up --detach";
+  if (agents.length === 1 && !existsSync(clusterFileIn(dataFolder)))
+    return `run the program that made ${dataFolder}`;
   if (id !== basename(dataFolder)) return `quorate agent --data ${shellQuoted(dataFolder)}`;
   return `quorate up --detach${dataHint(dirname(dataFolder))}`;
 }

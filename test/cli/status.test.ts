@@ -42,3 +42,9 @@ test("an agent that runs and tells no status, as before its repair, is neither w
   const put = await place.run(["put", "k", "1", "--agent", agent.address, "--timeout", "300ms"]);
   expect(put.stderr).toContain("Agent a does not serve the group main at the moment");
 });
+
+test("doctor advises no command to start a folder of `Agent.init`", async () => {
+  await using place = new Workplace();
+  Agent.init({ id: "a", dataDir: "a" });
+  expect((await place.run(["doctor", "--data", "a"])).stdout).toContain("Start them: run the program that");
+});
