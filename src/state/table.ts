@@ -4,10 +4,13 @@
  */
 import {
   type ApplyContext,
+  assert,
   ByteWriter,
   type Changes,
   type Codec,
   decodeText,
+  encodeText,
+  hasAt,
   limits,
   MalformedError,
   type RestoredState,
@@ -123,6 +126,20 @@ export class Table {
     if (fresh !== undefined) return fresh.value as T;
     const found = this.#records.get(keyBytes(key));
     return found === undefined ? undefined : parsed<T>(found.record);
+  }
+
+  /**
+   * Like `get`, but parses only the fields from `field` on, however large those before it are. For a row of `set` that has
+   * this field, not as its first, and no objects behind it.
+   */
+  getFrom<T>(key: string, field: keyof T & string): T | undefined {
+    const record = this.#records.get(keyBytes(key))?.record;
+    if (record === undefined) return undefined;
+    // No string contains this, because JSON escapes quotes.
+    const start = encodeText(`,"${field}":`);
+    let at = record.length - start.length;
+    while (!hasAt(record, at, start)) assert(--at > 0, "the row has the field");
+    return JSON.parse(`{${decodeText(record, at + 1, record.length)}`) as T;
   }
 
   /** Like `get`, for a row of `setLazily` that many commands read: we keep the object for the next one. */

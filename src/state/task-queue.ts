@@ -71,7 +71,7 @@ interface Reference {
   readonly id: number;
 }
 
-/** What was enqueued. Version 1 stores only the value, in a row that is found by queue and id. */
+/** What was enqueued. Version 1 stores only the value, in a row that is found by queue and id. `linksOf` needs this order. */
 interface TaskContent {
   readonly value: Json;
   readonly queue?: string;
@@ -428,7 +428,9 @@ export function taskOf(table: Table, name: string, id: number): Task | undefined
 }
 
 export function valueOf(table: Table, name: string, id: number): Json {
-  return contentOf(table, name, id)?.value ?? null;
+  return (
+    (table.get<TaskContent>(contentKey(id)) ?? table.get<TaskContent>(valueKey(name, id)))?.value ?? null
+  );
 }
 
 /** What a blocked task waits for now: other tasks, or the first of its key. */
@@ -442,7 +444,7 @@ export function blockersOf(
     const first = firstOfKey(table, name, task.key);
     return first === undefined ? [] : [{ queue: name, id: first.id, state: first.state }];
   }
-  return (contentOf(table, name, task.id)?.after ?? []).flatMap((id) => {
+  return (linksOf(table, task.id)?.after ?? []).flatMap((id) => {
     if (table.get(afterKey(id, task.id)) === undefined) return [];
     const found = findTask(table, name, id);
     return found === undefined ? [] : { queue: found.queue, id, state: found.task.state };
@@ -451,13 +453,14 @@ export function blockersOf(
 
 /** An unfinished task of any queue. Those of version 1 are found only in the queue `name`. */
 export function findTask(table: Table, name: string, id: number): TaskInQueue | undefined {
-  const queue = table.get<TaskContent>(contentKey(id))?.queue ?? name;
+  const queue = linksOf(table, id)?.queue ?? name;
   const task = taskOf(table, queue, id);
   return task === undefined ? undefined : { queue, task };
 }
 
-function contentOf(table: Table, name: string, id: number): TaskContent | undefined {
-  return table.get<TaskContent>(contentKey(id)) ?? table.get<TaskContent>(valueKey(name, id));
+/** Skips the value: it may have a megabyte, and one query follows thousands of dependencies. */
+function linksOf(table: Table, id: number): Omit<TaskContent, "value"> | undefined {
+  return table.getFrom(contentKey(id), "queue");
 }
 
 export function queueKey(name: string): string {

@@ -2,7 +2,7 @@
  * Goal: a task with dependencies runs after them or becomes a dead letter, and a graceful shutdown of its worker costs it no
  * attempt. Method: each rule on its own; `queues.test.ts` compares both with a model.
  */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import type { Backlog, TaskPlace } from "./queues.ts";
 import { type Claimed, nothing, Queues, ttlMs } from "./test-queues.ts";
@@ -34,6 +34,21 @@ describe("a task that waits for others", () => {
       attempt: 1,
     });
     expect(placeOf(queues, test, "checks")).toBeNull();
+  });
+
+  it("is enqueued and listed without parsing any value", () => {
+    const queues = new Queues();
+    const value = { files: "large".repeat(1000), queue: "other", after: [1] };
+    const name = 'plans,"queue":"a,';
+    const plan = queues.enqueue(value, { name });
+    const id = queues.enqueue(value, { after: [plan] });
+    const parse = vi.spyOn(JSON, "parse");
+    onTestFinished(() => parse.mockRestore());
+    queues.enqueue("small", { name: "others", after: [plan, id] });
+    expect(queues.ask("blocked", { name: "mail" })).toEqual({
+      tasks: [{ id, state: "blocked", waitsFor: [{ queue: name, id: plan, state: "ready" }] }],
+    });
+    expect(parse.mock.calls.filter(([text]) => text.includes("large")).length).toBe(0);
   });
 
   it("S35: waits while one of them is a dead letter, which keeps its id when it is retried", () => {
