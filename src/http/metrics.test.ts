@@ -13,8 +13,8 @@ import type { GroupOptions } from "../driver/group-options.ts";
 import type { GroupStatus } from "../net/gateway.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
 import { agentRoutes } from "./agent-routes.ts";
-import { metrics } from "./exposition.ts";
-import { hasLeader } from "./metrics.ts";
+import { Exposition, metrics } from "./exposition.ts";
+import { hasLeader, metricsOf } from "./metrics.ts";
 import { agentByHttp, type AgentByHttp } from "./test-agent-by-http.ts";
 
 const read = (path: string): string =>
@@ -49,6 +49,24 @@ test("an agent counts what its groups hold, also where a name has quotes", async
     expect.stringContaining('quorate_lease_holders{group="main"} 1\n'),
     expect.stringContaining('quorate_lease_holders{group="main"} 1\n'),
   ]);
+});
+
+test("a scrape reports a few hundred queues at a time, so that the agent can work in between", async () => {
+  const own = await agentByHttp();
+  onTestFinished(async () => own.close());
+  for (let at = 0; at < 260; at += 20) {
+    const paths = Array.from({ length: 20 }, (_, more) => `/v1/queues/q${at + more}/tasks`);
+    await Promise.all(paths.map(async (path) => own.ask("POST", path, { value: 1 })));
+  }
+  const query = vi.spyOn(own.runtime.hub("main")!, "query");
+  const pages: number[] = [];
+  const add = vi.spyOn(Exposition.prototype, "add").mockImplementation((name) => {
+    const page = query.mock.calls.length;
+    if (name === "quorate_queue_wait_seconds") pages[page] = (pages[page] ?? 0) + 1;
+  });
+  onTestFinished(() => add.mockRestore());
+  await metricsOf(own.runtime);
+  expect(Object.values(pages)).toEqual([250, 10]);
 });
 
 test("an agent that is not a member does not report its copy of the state", async () => {

@@ -11,8 +11,9 @@ import { askTable, statesOf, Tallies } from "./tallies.ts";
 
 const tallies = new WeakMap<GroupHub, Tallies>();
 
-/** Each queue makes six series, and a page has up to a thousand queues. */
-const queuePagesMax = 4;
+/** Each queue makes six series. Those of thousands in one turn would take longer than an election timeout. */
+const queuesPerPage = 250;
+const queuePagesMax = 16;
 const leaderSilenceMsMax = 5000;
 const groupsPerTurn = 32;
 /** Their rows pile up to a limit, at which they refuse new ones. */
@@ -96,15 +97,7 @@ async function addState(to: Exposition, hub: GroupHub): Promise<void> {
   tallies.set(hub, found);
   const [tallied] = await Promise.all([found.count(), addFills(to, hub)]);
   for (const [name, count, machine] of tallied) to.add(name, count, labelsOf(hub, machine));
-  for (const machine of statesOf(hub, "queues")) {
-    for (const { name: queue, counts, sinceMs } of await backlogsOf(hub, machine)) {
-      const labels = { ...labelsOf(hub, machine), queue };
-      for (const [state, count] of Object.entries(counts))
-        to.add("quorate_queue_tasks", count, { ...labels, state });
-      const waitMs = sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs);
-      to.add("quorate_queue_wait_seconds", waitMs / 1000, labels);
-    }
-  }
+  for (const machine of statesOf(hub, "queues")) await addQueues(to, hub, machine);
 }
 
 /** Unused states are left out: an agent may have thousands of groups. */
@@ -125,18 +118,19 @@ function labelsOf({ name: group, kinds }: GroupHub, machine: string): Labels {
   return { group, ...(kinds.get(machine) !== machine && { machine }) };
 }
 
-async function backlogsOf(hub: GroupHub, machine: string): Promise<readonly Backlog[]> {
-  const all: Backlog[] = [];
+async function addQueues(to: Exposition, hub: GroupHub, machine: string): Promise<void> {
+  let after: string | undefined;
   for (let pages = 0; pages < queuePagesMax; pages++) {
-    const last = all.at(-1);
-    const page = await askTable<readonly Backlog[]>(
-      hub,
-      machine,
-      "backlog",
-      last ? { after: last.name } : {},
-    );
-    if (page === undefined || page.length === 0) break;
-    all.push(...page);
+    const argument = { rows: queuesPerPage, ...(after !== undefined && { after }) };
+    const page = (await askTable<readonly Backlog[]>(hub, machine, "backlog", argument)) ?? [];
+    if (page.length === 0) return;
+    for (const { name: queue, counts, sinceMs } of page) {
+      const labels = { ...labelsOf(hub, machine), queue };
+      for (const [state, count] of Object.entries(counts))
+        to.add("quorate_queue_tasks", count, { ...labels, state });
+      const waitMs = sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs);
+      to.add("quorate_queue_wait_seconds", waitMs / 1000, labels);
+      after = queue;
+    }
   }
-  return all;
 }
