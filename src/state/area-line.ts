@@ -25,17 +25,22 @@ function conflict(one: AreaRequest, other: AreaRequest): boolean {
   return anyOverlap(one.areas, other.areas);
 }
 
+/** What a renewal does not change. */
+type Place = Pick<AreaRequest, "turn" | "holder">;
+
 export class AreaLine {
-  /** For each waiting request: the held requests that block it, and the earlier ones that it queues behind. */
-  readonly #blockers = new Map<AreaRequest, AreaRequest[]>();
+  readonly #requests: readonly AreaRequest[];
+  /** By the turn of each waiting request: the held requests that block it, and the earlier ones that it queues behind. */
+  readonly #blockers = new Map<number, Place[]>();
   /** Holder → those that it waits for. */
   readonly #waitsFor = new Map<string, Set<string>>();
 
   /** `requests` must be sorted by turn. */
   constructor(requests: readonly AreaRequest[]) {
+    this.#requests = requests;
     const waiting = requests.filter(({ token }) => token === 0);
     for (const request of waiting) {
-      this.#blockers.set(request, []);
+      this.#blockers.set(request.turn, []);
       for (const other of requests)
         if (other.token > 0 && conflict(request, other)) this.#add(request, other);
     }
@@ -48,8 +53,17 @@ export class AreaLine {
     }
   }
 
-  blockersOf(request: AreaRequest): readonly AreaRequest[] {
-    return this.#blockers.get(request) ?? [];
+  /** Whether these are its requests, apart from renewals. */
+  isOf(requests: readonly AreaRequest[]): boolean {
+    const own = this.#requests;
+    return (
+      requests.length === own.length &&
+      requests.every(({ turn, token }, at) => turn === own[at]!.turn && token === own[at]!.token)
+    );
+  }
+
+  blockersOf({ turn }: Place): readonly Place[] {
+    return this.#blockers.get(turn) ?? [];
   }
 
   /** A cycle in the wait-for graph, from this request's holder back to it. Only held areas can cause one. */
@@ -63,7 +77,7 @@ export class AreaLine {
   }
 
   #add(request: AreaRequest, blocker: AreaRequest): void {
-    this.#blockers.get(request)!.push(blocker);
+    this.#blockers.get(request.turn)!.push(blocker);
     this.#waitsFor.set(
       request.holder,
       (this.#waitsFor.get(request.holder) ?? new Set<string>()).add(blocker.holder),

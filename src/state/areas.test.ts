@@ -3,7 +3,7 @@
  * random clients that ask, release and die, checked after each command by a model that knows nothing of the machine.
  */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import { overlap, plainArea } from "./area-names.ts";
 import { type AreaAnswer, type AreaHolder, areaParts, areaTopic } from "./areas.ts";
@@ -130,6 +130,18 @@ describe("requests", () => {
     });
     areas.leave("ann", "src/a");
     expect(areas.held).toEqual(["bob src"]);
+  });
+
+  it("keep their places without comparing areas again, and hear of the holder's renewals", () => {
+    const areas = new Areas();
+    areas.take("ann", "src/auth");
+    areas.take("bob", "src");
+    areas.take("cy", "src", { waitMs: 0 });
+    const startsWith = vi.spyOn(String.prototype, "startsWith");
+    onTestFinished(() => startsWith.mockRestore());
+    areas.take("ann", "src/auth", { ttlMs: 5000 });
+    expect(areas.take("bob", "src")).toMatchObject({ inTheWay: [{ holder: "ann", remainingMs: 5000 }] });
+    expect(startsWith.mock.calls.filter(([outer]) => outer.slice(0, 3) === "src")).toEqual([]);
   });
 
   it("S41: go before an earlier one that waits for their own client, also through another", () => {

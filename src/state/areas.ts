@@ -89,7 +89,8 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
     own = asked;
     requests = [...requests, own];
   }
-  const line = new AreaLine(requests);
+  // A new request may be turned down, so its line must not replace the cached one.
+  const line = own === asked ? new AreaLine(requests) : lineOf(table, requests);
   const blockers = line.blockersOf(own);
   if (blockers.length === 0) {
     const held = own.token > 0 ? own : grant(table, { ...own, until: context.now + ttlMs }, context);
@@ -97,7 +98,10 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
     if (own === asked) settle(table, context);
     return { kind: "held", token: held.token } satisfies AreaAnswer;
   }
-  const inTheWay = blockers.filter(({ token }) => token > 0).map((blocker) => holderOf(blocker, context));
+  const turns = new Set(blockers.map(({ turn }) => turn));
+  const inTheWay = requests
+    .filter(({ turn, token }) => token > 0 && turns.has(turn))
+    .map((blocker) => holderOf(blocker, context));
   const block = { inTheWay, ahead: blockers.length - inTheWay.length };
   if (waitMs === 0) return { kind: "busy", ...block } satisfies AreaAnswer;
   const circle = line.circleOf(own);
@@ -153,27 +157,22 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
       table.notify(areaTopic(request.claim), { ...holderOf(request, context), ended: true });
     return false;
   });
-  if (isSameLine(requests, settled.get(table))) return requests;
   for (;;) {
-    const line = new AreaLine(requests);
+    const line = lineOf(table, requests);
     const next = requests.find((request) => request.token === 0 && line.blockersOf(request).length === 0);
-    if (next === undefined) break;
+    if (next === undefined) return requests;
     // It keeps its deadline as a waiter. If it is alive, it is notified and renews before then.
     const granted = grant(table, next, context);
     requests = requests.map((request) => (request === next ? granted : request));
   }
-  settled.set(table, requests);
-  return requests;
 }
 
-/** A cache: the last requests of which none could be granted. Renewals don't change that. */
-const settled = new WeakMap<Table, readonly AreaRequest[]>();
+const lines = new WeakMap<Table, AreaLine>();
 
-function isSameLine(one: readonly AreaRequest[], other: readonly AreaRequest[] = []): boolean {
-  return (
-    one.length === other.length &&
-    one.every(({ turn, token }, at) => turn === other[at]!.turn && token === other[at]!.token)
-  );
+/** Cached: a new line compares each waiter with all other requests, and most commands only renew one. */
+function lineOf(table: Table, requests: readonly AreaRequest[]): AreaLine {
+  if (lines.get(table)?.isOf(requests) !== true) lines.set(table, new AreaLine(requests));
+  return lines.get(table)!;
 }
 
 function grant(table: Table, request: AreaRequest, context: TableContext): AreaRequest {
