@@ -1,8 +1,9 @@
 /** Goal: the page's data is fresh, can be searched, and blocks no agent. Method: requests to a real agent, and the parts alone. */
 import { expect, onTestFinished, test, vi } from "vitest";
 
+import type { CallerGroup } from "./callers.ts";
 import { CachedWork } from "./overview-route.ts";
-import { inSteps } from "./overview.ts";
+import { inSteps, rowsIn } from "./overview.ts";
 import { agentByHttp } from "./test-agent-by-http.ts";
 
 test("a search looks at names and at arguments as they are shown, and not at times", async () => {
@@ -34,6 +35,26 @@ test("the agent works between the steps of a long list", async () => {
   });
   expect(results).toEqual(rows);
   expect(events).toEqual(["step", "other work", "step", "step"]);
+});
+
+test("the agent works between the locks, and between the tasks of many queues", async () => {
+  const inOneTurn = { lock: 0, queue: 0 };
+  const most = { ...inOneTurn };
+  const count = (kind: keyof typeof most): readonly never[] => {
+    if (inOneTurn[kind] === 0) setImmediate(() => (inOneTurn[kind] = 0));
+    most[kind] = Math.max(most[kind], ++inOneTurn[kind]);
+    return [];
+  };
+  const lock = Object.defineProperty({ waiting: 0 }, "holders", { get: () => count("lock") });
+  const listOf = (length: number, row: object) => ({ list: async () => Array.from({ length }, () => row) });
+  const state = { leases: listOf(2000, lock), queues: listOf(100, { name: "mail", dead: 1 }) };
+  const hub = {
+    status: () => ({ leader: "a" }),
+    kinds: new Map(Object.keys(state).map((kind) => [kind, kind])),
+  };
+  const queues = { ask: async () => ({ tasks: count("queue") }) };
+  await rowsIn({ hub, log: { state }, queues } as unknown as CallerGroup);
+  expect(most).toEqual({ lock: 500, queue: 4 });
 });
 
 test("an agent that stood still during a read does not keep its result for long", async () => {

@@ -48,6 +48,8 @@ export interface OverviewRows {
 const groupAnswerMs = 1500;
 /** We read the tasks of at most this many queues. */
 const queuesMax = 100;
+/** Queries are answered one after the other. The last of hundreds would time out, as if the group were down. */
+const queuesAtOnce = 4;
 const valueCharactersMax = 300;
 const rowsAtOnce = 500;
 
@@ -76,18 +78,23 @@ async function read(
       call,
     ),
   ]);
-  const tasksThatAre = async <Task>(kind: "dead" | "claimed" | "blocked") => {
+  const tasksThatAre = async <Task, Row>(
+    kind: "dead" | "claimed" | "blocked",
+    rowOf: (task: Task, name: string) => Row,
+  ) => {
     const names = queues.filter((queue) => queue[kind] > 0).map(({ name }) => name);
-    const pages = names.slice(0, queuesMax).map(async (name) => {
+    const rowsOf = async (name: string): Promise<Row[]> => {
       const page = await tasks.ask<{ tasks: Task[] }>(kind, { name, after: 0 }, checkRead(call));
-      return page.tasks.map((task) => Object.assign(task as Task & object, { name }));
-    });
-    return (await Promise.all(pages)).flat();
+      return page.tasks.map((task) => rowOf(task, name));
+    };
+    return inBatches(names.slice(0, queuesMax), queuesAtOnce, async (some) =>
+      (await Promise.all(some.map(rowsOf))).flat(),
+    );
   };
   const [dead, claimed, blocked] = await Promise.all([
-    tasksThatAre<DeadTask>("dead"),
-    tasksThatAre<ClaimedTask>("claimed"),
-    tasksThatAre<TaskPlace>("blocked"),
+    tasksThatAre("dead", deadLetter),
+    tasksThatAre("claimed", claimedRow),
+    tasksThatAre("blocked", blockedRow),
   ]);
   const gatesShown = await inSteps(unfinished, (some) => some.map(shownGate));
   const oldestFirst = gatesShown.toSorted((a, b) => a.since - b.since);
@@ -95,13 +102,13 @@ async function read(
     approvals: oldestFirst.filter(({ missing }) => missing.length > 0),
     motions,
     doubts: oldestFirst.filter(({ kind }) => kind === "inDoubt"),
-    dead: dead.map((task) => Object.assign(task, { value: preview(task.value) })),
+    dead,
     activity: [
       ...areas.map((holder) => areaRow(holder, areas)),
-      ...locks.flatMap(lockRows),
-      ...queues.map(queueRow),
-      ...claimed.map(claimedRow),
-      ...blocked.map(blockedRow),
+      ...(await inSteps(locks, (some) => some.flatMap(lockRows))),
+      ...(await inSteps(queues, (some) => some.map(queueRow))),
+      ...claimed,
+      ...blocked,
     ],
     isCurrent: call.at !== "local",
     readAtMs,
@@ -154,11 +161,15 @@ function queueRow(queue: QueueState): ActivityRow {
   return { kind: "queue", name: queue.name, note: taskCounts(queue), waits };
 }
 
-function claimedRow({ holder, value, ...task }: ClaimedTask & { readonly name: string }): ActivityRow {
-  return { kind: "task", ...task, client: holder, note: preview(value), waits: "" };
+function deadLetter(task: DeadTask, name: string): DeadLetter {
+  return Object.assign(task, { name, value: preview(task.value) });
 }
 
-function blockedRow({ name, id, waitsFor }: TaskPlace & { readonly name: string }): ActivityRow {
+function claimedRow({ holder, value, ...task }: ClaimedTask, name: string): ActivityRow {
+  return { kind: "task", ...task, name, client: holder, note: preview(value), waits: "" };
+}
+
+function blockedRow({ id, waitsFor }: TaskPlace, name: string): ActivityRow {
   const others = waitsFor.map((other) => `task ${other.id} of ${other.queue} (${other.state})`);
   return { kind: "task", name, id, note: "", waits: `waits for ${others.join(", ")}` };
 }
