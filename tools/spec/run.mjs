@@ -2,6 +2,7 @@
  * Checks the models in `spec`: `npm run spec`. Random runs must not violate an invariant, runs of models with errors must, and the real cores must do
  * the same as the models. `-- --runs 5000` uses more runs, `-- --seed 123` repeats earlier ones. `-- --record` only writes the few runs that are
  * replayed with the other tests. `-- --changed` skips the errors if `spec/flaws.sha256` says that they were found in these very models.
+ * `-- --one` makes new runs of only one model, which the seed picks: Quint takes a quarter of a minute to load each on a slow machine.
  */
 import { execFile, execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -98,7 +99,12 @@ async function checkModel(model, seed, runs, target) {
   report(`${model}: the invariants hold`, { isFine, output });
   if (!isFine) return;
   const recorded = readdirSync(folder).map((path) => replayed(readFileSync(join(folder, path), "utf8")));
-  writeFileSync(join(target, `${model}-traces.jsonl.gz`), packed(recorded));
+  writeFileSync(tracesFile(target, model), packed(recorded));
+}
+
+/** @param {string} folder @param {string} model */
+function tracesFile(folder, model) {
+  return join(folder, `${model}-traces.jsonl.gz`);
 }
 
 async function replay() {
@@ -156,22 +162,27 @@ const { values } = parseArgs({
     runs: { type: "string" },
     record: { type: "boolean" },
     changed: { type: "boolean" },
+    one: { type: "boolean" },
   },
 });
 if (!existsSync(quint)) execFileSync("npm", ["ci"], { cwd: spec, stdio: "inherit" });
 rmSync(scratch, { recursive: true, force: true });
 mkdirSync(scratch, { recursive: true });
 const names = Object.keys(models);
+const vectors = join(root, "test/vectors");
 if (values.record === true) {
-  await all(names.map((model) => () => checkModel(model, 1, 60, join(root, "test/vectors"))));
+  await all(names.map((model) => () => checkModel(model, 1, 60, vectors)));
 } else {
   const seed = Number(values.seed ?? Date.now());
   const runs = Number(values.runs ?? 60);
   const hash = hashOfFlawRuns();
   const isKnown = values.changed === true && readFileSync(flawsFound, "utf8") === hash;
   if (isKnown) console.log(`– ${flaws.length} errors: found before, and nothing has changed`);
+  const picked = values.one === true ? names.filter((_, at) => at === seed % names.length) : names;
+  for (const model of names.filter((name) => !picked.includes(name)))
+    cpSync(tracesFile(vectors, model), tracesFile(scratch, model));
   await all([
-    ...names.map((model) => () => checkModel(model, seed, runs, scratch)),
+    ...picked.map((model) => () => checkModel(model, seed, runs, scratch)),
     ...(isKnown ? [] : flaws.map((flaw, at) => () => breakRule(flaw, at))),
   ]);
   if (failures === 0) writeFileSync(flawsFound, hash);
