@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { Agent } from "../../api/agent-face.ts";
-import { Cluster } from "../cluster/cluster.ts";
+import { type AgentsNeeded, Cluster } from "../cluster/cluster.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
+import { failureFrom } from "../failure.ts";
 import { awaitLeader } from "./await-leader.ts";
 
 const context = { interrupts: new AbortController().signal };
@@ -15,7 +16,7 @@ async function agentAmong(members: readonly string[]) {
   Agent.init({ id: "a", dataDir: folder });
   const agent = await Agent.start({ id: "a", dataDir: folder, listen: "127.0.0.1:0" });
   onTestFinished(async () => agent.close());
-  return { folder, group: agent.group("main", { mechanism: "raft", members }) };
+  return { folder, agent, group: agent.group("main", { mechanism: "raft", members }) };
 }
 
 test("agents that serve are found although the time ran out during a suspension", async () => {
@@ -28,23 +29,34 @@ test("agents that serve are found although the time ran out during a suspension"
   expect(await found).toMatchObject({ leader: "a" });
 });
 
+const voters = ["a", "b", "c"];
+
+/** Processes that say that they listen, and end when they are told to. */
+async function started(needed: AgentsNeeded): Promise<Cluster> {
+  const dataFolder = temporaryFolder();
+  const program = join(dataFolder, "agent.cjs");
+  writeFileSync(program, 'process.send({ kind: "listening" }); process.on("message", () => process.exit());');
+  const logFile = `${program}.log`;
+  const cluster = new Cluster(voters.map((id) => ({ id, address: "", dataFolder, logFile, program })));
+  onTestFinished(async () => cluster.stop());
+  await cluster.start(needed, context.interrupts);
+  return cluster;
+}
+
 // The test's time limit is below that of the wait.
 test("the wait ends once too few agents are left", { timeout: 19_000 }, async () => {
-  const voters = ["a", "b", "c"];
   const { folder } = await agentAmong(voters);
-  const program = join(temporaryFolder(), "agent.cjs");
-  writeFileSync(program, 'process.send({ kind: "listening" }); process.on("message", () => process.exit());');
-  const places = voters.map((id) => ({
-    id,
-    address: "",
-    dataFolder: folder,
-    logFile: `${program}.log`,
-    program,
-  }));
-  const cluster = new Cluster(places);
-  onTestFinished(async () => cluster.stop());
-  await cluster.start({ count: 2, voters }, context.interrupts);
+  const cluster = await started({ count: 2, voters });
   await Promise.all(cluster.agents.slice(1).map(async (agent) => agent.kill()));
   const found = await awaitLeader({ folder, cluster } as RunningCluster, context);
   expect(found).toMatchObject({ error: { failure: { code: "NO_QUORUM" } } });
+});
+
+test("agents that were all stopped are not taken for Ctrl-C", async () => {
+  const { folder, agent } = await agentAmong(voters);
+  const cluster = await started({ count: 2, voters });
+  const found = awaitLeader({ folder, cluster } as RunningCluster, context).catch(failureFrom);
+  await cluster.stop();
+  await agent.close();
+  expect(await found).not.toMatchObject({ code: "ABORTED" });
 });

@@ -35,17 +35,20 @@ export async function awaitLeader(
   void running.cluster.tooFewLeft.then(() => waiting.abort());
   try {
     return await servingLeader(running.folder, leaderlessMsMax, { interrupts: waiting.signal });
-  } catch (error) {
-    if (context.interrupts.aborted) throw error;
+  } catch (first) {
+    if (context.interrupts.aborted) throw first;
+    let error = first;
     // If this process was suspended, its time ran out although the agents serve.
     const found = await servingLeader(running.folder, answerMsMax, context).catch((last: unknown) => {
       if (context.interrupts.aborted) throw last;
+      // Our own abort explains nothing, and callers would take it for Ctrl-C.
+      if (waiting.signal.aborted) error = last;
     });
     if (found !== undefined) return found;
     const { code } = failureFrom(error);
     const isAnyUp = running.cluster.agents.some(({ state }) => state === "running");
     if (code === "CANNOT_CONNECT" || !isAnyUp) throw (await reportedFailure(running)) ?? error;
-    if (!["NO_QUORUM", "TIMEOUT", "ABORTED"].includes(code)) throw error;
+    if (!["NO_QUORUM", "TIMEOUT"].includes(code)) throw error;
     return await explained(running, performance.now() - sinceMs);
   } finally {
     waiting.abort();
