@@ -71,7 +71,7 @@ export type SnapshotNews =
   | { readonly kind: "taken"; readonly snapshot: Snapshot }
   /** It is tried again later. */
   | { readonly kind: "notTaken"; readonly index: LogIndex; readonly error: Error }
-  /** The base snapshot is damaged. The next one is taken as soon as an entry after it is applied. */
+  /** The base snapshot is damaged. The next one is taken once an entry after it is applied; after a pause, if this one replaced a damaged one. */
   | { readonly kind: "damaged"; readonly index: LogIndex };
 
 export type SnapshotTaken =

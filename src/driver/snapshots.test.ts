@@ -9,6 +9,7 @@ import type { GroupRunner } from "./group.ts";
 import type { SnapshotTaken } from "./hosted.ts";
 import { peer, runOf, self, World } from "./test-world.ts";
 import { entryBytes, file, worldOf, worldWithBase } from "./test-snapshots.ts";
+import { offerOf, piecesOf, sender } from "./test-transfers.ts";
 
 describe("a snapshot", () => {
   it("D30: is taken once enough was applied since the last, and the core hears of it once it is durable", () => {
@@ -216,6 +217,27 @@ describe("a snapshot that can't be taken", () => {
     for (const task of held) task();
     world.settle();
     expect([world.core.base?.index, world.group.status().snapshotFailure]).toEqual([10, undefined]);
+  });
+
+  it("D30: because its sync hangs, is not reported any more once that ends, also if a newer one has arrived", () => {
+    const held: (() => void)[] = [];
+    const world = worldOf({ snapshots: new MemoryDisk({ soon: (task) => held.push(task) }) });
+    world.apply(10);
+    const own = held.splice(0);
+    const source = sender(20);
+    const snapshot = offerOf(source, 20);
+    world.hear({ kind: "snapshotOffer", snapshot });
+    for (const piece of piecesOf(source, snapshot)) world.hear(piece);
+    for (const task of held) task();
+    held.length = 0;
+    world.settle();
+    world.core.onTaken = () => {};
+    for (const at of [10_000_000, 20_000_000]) world.advance(at);
+    expect([world.core.base?.index, world.group.status().snapshotFailure]).toEqual([20, expect.any(String)]);
+    held.push(...own);
+    for (const task of held) task();
+    world.settle();
+    expect(world.group.status().snapshotFailure).toBeUndefined();
   });
 
   it("D30: because the core can't use it yet, is reported to the caller, and its file is deleted", () => {

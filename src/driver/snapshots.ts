@@ -39,6 +39,8 @@ interface Taking {
   checkAt: number;
   /** How much was written at the last check. */
   checkedBytes: number;
+  /** Set if it had made no progress at the last check. */
+  failure: string | undefined;
 }
 
 /** A received snapshot that is being hashed. */
@@ -111,7 +113,7 @@ export class GroupSnapshots {
 
   /** Why the last snapshot failed, or the next one will. */
   get failure(): string | undefined {
-    return this.#loss() ?? this.receiving.failure ?? this.#lastFailure;
+    return this.#loss() ?? this.receiving.failure ?? this.#taking?.failure ?? this.#lastFailure;
   }
 
   // ── inputs ──
@@ -278,6 +280,7 @@ export class GroupSnapshots {
       result: undefined,
       checkAt,
       checkedBytes: 0,
+      failure: undefined,
     };
     this.#taking = taking;
     const done = (result: TakeResult): void => {
@@ -307,10 +310,13 @@ export class GroupSnapshots {
     const hangs = bytes === taking.checkedBytes && taking.result === undefined;
     taking.checkedBytes = bytes;
     taking.checkAt = host.now.monotonic + (hangs ? pausedMicros : stalledMicros);
+    taking.failure = hangs ? "the disk hangs in a sync of its file" : undefined;
     if (!hangs) return;
-    const error = new Error("the disk hangs in a sync of its file");
-    this.#lastFailure = error.message;
-    options.observer.snapshotNews({ kind: "notTaken", index: taking.index, error });
+    options.observer.snapshotNews({
+      kind: "notTaken",
+      index: taking.index,
+      error: new Error(taking.failure),
+    });
   }
 
   #endTaking(): void {
