@@ -16,6 +16,7 @@ const contradiction = {
 } as const;
 
 const all = [running("a"), running("b"), running("c")];
+const joint = { members: ["a"], outgoing: ["a", "b"] };
 
 test("a healthy group", () => {
   const findings = groupFindings("main", all);
@@ -188,6 +189,11 @@ describe("problems:", () => {
     [
       "a leader has lost its quorum to a later term",
       [running("a"), leaderless("b", { term: 4 }), leaderless("c", { term: 4 })],
+      ["problem: no member leads in term 4", "warning: not in term 4: a in 3"],
+    ],
+    [
+      "a leader has lost its outgoing voters to a later term",
+      [running("a", { status: joint }), leaderless("b", { ...joint, term: 4 })],
       ["problem: no member leads in term 4", "warning: not in term 4: a in 3"],
     ],
     [

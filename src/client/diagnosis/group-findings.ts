@@ -160,7 +160,7 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
   const here = new Set(statuses.map(({ id }) => id));
   const voters: Voters = { views: allViews, here, leader };
   compareMechanisms(found, statuses);
-  const alone = leftAlone(statuses, leader);
+  const alone = leftAlone(statuses, leader, newest);
   const together = statuses.filter((member) => !alone.includes(member));
   compareLeaders(found, together, leader, views);
   checkQuorum(found, newest, voters);
@@ -202,6 +202,7 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
 function leftAlone(
   statuses: readonly MemberStatus[],
   leader: KnownLeader | undefined,
+  newest: GroupStatus,
 ): readonly MemberStatus[] {
   if (leader === undefined) return [];
   const following = statuses.filter(
@@ -209,12 +210,15 @@ function leftAlone(
   );
   // We may not reach the leader ourselves.
   const together = new Set([leader.id, ...following.map(({ id }) => id)]);
+  const { outgoing = [] } = newest;
+  const isQuorumOf = (voters: readonly string[]): boolean =>
+    voters.filter((id) => together.has(id)).length >= neededOf(voters.length, sizesIn(newest));
   return statuses.filter(
     ({ status }) =>
       status.term > leader.term &&
       (status.role === "candidate" || status.leader === undefined) &&
-      status.members.filter((id) => together.has(id)).length >=
-        neededOf(status.members.length, sizesIn(status)),
+      isQuorumOf(newest.members) &&
+      (outgoing.length === 0 || isQuorumOf(outgoing)),
   );
 }
 
