@@ -1,6 +1,7 @@
 /** Goal: the page's data is fresh, can be searched, and blocks no agent. Method: requests to a real agent, and the parts alone. */
 import { expect, onTestFinished, test, vi } from "vitest";
 
+import type { ReadCall } from "../faces/options.ts";
 import type { CallerGroup } from "./callers.ts";
 import { CachedWork } from "./overview-route.ts";
 import { inSteps, rowsIn } from "./overview.ts";
@@ -52,7 +53,12 @@ test("the agent works between the locks, and between the tasks of many queues", 
     status: () => ({ leader: "a" }),
     kinds: new Map(Object.keys(state).map((kind) => [kind, kind])),
   };
-  const queues = { ask: async () => ({ tasks: count("queue") }) };
+  const queues = {
+    ask: async (_query: string, _argument: object, { at }: ReadCall) => {
+      expect(at, "a round trip for each step would take seconds between regions").toBe("local");
+      return { tasks: count("queue") };
+    },
+  };
   await rowsIn({ hub, log: { state }, queues } as unknown as CallerGroup);
   expect(most).toEqual({ lock: 500, queue: 4 });
 });

@@ -78,13 +78,15 @@ async function read(
       call,
     ),
   ]);
+  // This agent's state is current now. Asking the others again would cost each batch a round trip.
+  const here = checkRead({ ...call, at: "local" });
   const tasksThatAre = async <Task, Row>(
     kind: "dead" | "claimed" | "blocked",
     rowOf: (task: Task, name: string) => Row,
   ) => {
     const names = queues.filter((queue) => queue[kind] > 0).map(({ name }) => name);
     const rowsOf = async (name: string): Promise<Row[]> => {
-      const page = await tasks.ask<{ tasks: Task[] }>(kind, { name, after: 0 }, checkRead(call));
+      const page = await tasks.ask<{ tasks: Task[] }>(kind, { name, after: 0 }, here);
       return page.tasks.map((task) => rowOf(task, name));
     };
     return inBatches(names.slice(0, queuesMax), queuesAtOnce, async (some) =>
