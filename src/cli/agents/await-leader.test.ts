@@ -1,6 +1,7 @@
 /** When `up` stops waiting for a leader. Method: an agent in this process, fake timers, and processes that send an agent's messages. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { Agent } from "../../api/agent-face.ts";
@@ -50,6 +51,15 @@ test("the wait ends once too few agents are left", { timeout: 19_000 }, async ()
   await Promise.all(cluster.agents.slice(1).map(async (agent) => agent.kill()));
   const found = await awaitLeader({ folder, cluster } as RunningCluster, context);
   expect(found).toMatchObject({ error: { failure: { code: "NO_QUORUM" } } });
+});
+
+test("agents that end are never too few if the group has voters elsewhere", async () => {
+  const cluster = await started({ count: 2, voters, hasOthers: true });
+  const tooFew = vi.fn<() => void>();
+  void cluster.tooFewLeft.then(tooFew);
+  await cluster.stop();
+  await nextTurn();
+  expect(tooFew).not.toHaveBeenCalled();
 });
 
 test("agents that were all stopped are not taken for Ctrl-C", async () => {

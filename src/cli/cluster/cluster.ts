@@ -11,15 +11,17 @@ export interface ClusterStart {
   readonly commandOf?: (id: string) => readonly string[] | undefined;
 }
 
-/** Which agents must start: all, or so many of these voters. */
-export type AgentsNeeded = "all" | { readonly count: number; readonly voters: readonly string[] };
+/** Which agents must start: all, or so many of these voters. `hasOthers`: the group has more voters, elsewhere. */
+export type AgentsNeeded =
+  | "all"
+  | { readonly count: number; readonly voters: readonly string[]; readonly hasOthers?: boolean };
 
 export class Cluster {
   readonly #agents = new Map<string, AgentProcess>();
   readonly #options: ClusterStart;
   /** Called whenever an agent's state or status changes. */
   onChange: () => void = () => {};
-  /** Resolves once fewer voters run than `start` needed. */
+  /** Resolves once fewer voters run than `start` needed. Never if voters elsewhere may make up for them. */
   tooFewLeft: Promise<void> = new Promise(() => {});
 
   constructor(places: readonly AgentFolder[], options: ClusterStart = {}) {
@@ -56,9 +58,10 @@ export class Cluster {
     interrupts.addEventListener("abort", giveUp);
     const started = await Promise.allSettled(this.agents.map(async (agent) => agent.start()));
     interrupts.removeEventListener("abort", giveUp);
-    const { count, voters } = needed === "all" ? { count: Infinity, voters: [] } : needed;
+    const { count, voters, hasOthers = false } = needed === "all" ? { count: Infinity, voters: [] } : needed;
     const left = (): number => voters.filter((id) => this.agent(id)?.state === "running").length;
     this.tooFewLeft = new Promise((resolve) => {
+      if (hasOthers) return;
       for (const agent of this.agents) void agent.untilEnded().then(() => left() < count && resolve());
     });
     if (started.every((result) => result.status === "fulfilled")) return;

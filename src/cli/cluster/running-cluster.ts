@@ -258,7 +258,8 @@ function quorumAmong(places: readonly AgentFolder[]): AgentsNeeded {
   const voters = places.map(({ id }) => id).filter((id) => known?.has(id) ?? true);
   // Learners alone get their quorum from other machines.
   const count = voters.length === 0 ? 0 : neededOf(voters.length, file && foundersIn(file).quorums);
-  return { count, voters };
+  const all = known === undefined ? (file?.agents ?? []).map(({ id }) => id) : [...known];
+  return { count, voters, hasOthers: all.some((id) => !voters.includes(id)) };
 }
 
 /** The `cluster.json` of a founding member if one is left, else of any agent. Undefined if all are lost. */
