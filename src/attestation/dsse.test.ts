@@ -1,6 +1,6 @@
 /** Goal: other programs read our envelopes, and we read theirs. Method: published vectors, and Node as the other side. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { fromBase64, toBase64, toBase64Url } from "../core/byte-text.ts";
 import { encodeText, MalformedError } from "../core/index.ts";
 import {
@@ -38,7 +38,7 @@ describe("DSSE", () => {
 
   it("reads and writes base64 as Node does, in both alphabets", () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+      fc.property(fc.uint8Array({ maxLength: 300, size: "max" }), (bytes) => {
         const texts = base64ByNode(bytes);
         expect([toBase64(bytes), toBase64Url(bytes)]).toEqual(texts);
         for (const text of texts) expect(fromBase64("it", text)).toEqual(bytes);
@@ -46,6 +46,13 @@ describe("DSSE", () => {
     );
     for (const wrong of ["a", "ab c", "a=b=", 5])
       expect(() => fromBase64("it", wrong)).toThrow(MalformedError);
+  });
+
+  it("makes a long text of base64 in one piece, not digit by digit", () => {
+    const decode = vi.spyOn(TextDecoder.prototype, "decode");
+    onTestFinished(() => decode.mockRestore());
+    const text = toBase64(new Uint8Array(3000));
+    expect(decode.mock.results).toEqual([{ type: "return", value: text }]);
   });
 
   it("takes another program's spelling, ignores keyid, and skips signatures of others", () => {

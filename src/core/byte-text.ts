@@ -1,24 +1,31 @@
 /** Bytes as text, for the pure folders, which have no `Buffer`. */
 import { MalformedError } from "./errors.ts";
+import { decodeText, encodeText } from "./text.ts";
 
 const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+const digitCodes = encodeText(digits);
+const urlDigitCodes = encodeText(digits.replace("+/", "-_"));
 /** The value of each digit, by its character code. */
 const values = Uint8Array.from({ length: 128 }, (_, code) =>
   digits.indexOf(String.fromCharCode(code).replace("-", "+").replace("_", "/")),
 );
 
 export function toBase64(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += 3) {
-    const bits = (bytes[at]! << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
-    for (let place = 0; place < 4; place++)
-      text += at + place > bytes.length ? "=" : digits[(bits >> (18 - 6 * place)) & 63]!;
-  }
-  return text;
+  return inDigits(bytes, digitCodes).padEnd(Math.ceil(bytes.length / 3) * 4, "=");
 }
 
 export function toBase64Url(bytes: Uint8Array): string {
-  return toBase64(bytes).replaceAll("=", "").replaceAll("+", "-").replaceAll("/", "_");
+  return inDigits(bytes, urlDigitCodes);
+}
+
+/** Decodes once. To append each digit to a string takes longer than an election timeout for a megabyte. */
+function inDigits(bytes: Uint8Array, alphabet: Uint8Array): string {
+  const codes = new Uint8Array(Math.ceil(bytes.length / 3) * 4);
+  for (let at = 0, to = 0; at < bytes.length; at += 3) {
+    const bits = (bytes[at]! << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
+    for (let shift = 18; shift >= 0; shift -= 6) codes[to++] = alphabet[(bits >> shift) & 63]!;
+  }
+  return decodeText(codes, 0, Math.ceil((bytes.length * 4) / 3));
 }
 
 /** Reads both alphabets, with or without padding. Throws `MalformedError`, which names `what`. */
