@@ -163,11 +163,10 @@ function record(table: Table, fields: Fields, clock: TableClock): RecordReply<st
   if (row?.isClosed !== true) return { none: row === undefined ? "does not exist" : "is still open" };
   const { asked, opened, sha256 } = row;
   if (opened === undefined || sha256 === undefined) return { none: "was not opened for signed ballots" };
-  const ballots = signedBallots(table, name);
   const predicate = {
     motion: motionText(name, asked, opened),
-    ballots,
-    outcome: outcomeFor(asked, ballots.map(ballotOf)),
+    ballots: signedBallots(table, name),
+    outcome: outcomeFor(asked, row.ballots),
   };
   return { record: { subject: { name, sha256 }, type: "motion", predicate } };
 }

@@ -3,7 +3,7 @@
  * evidence.
  */
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { newSigner, nodeVerifier } from "../../test/support/signers.ts";
 import { sign } from "../attestation/dsse.ts";
 import { MalformedError } from "../core/index.ts";
@@ -56,6 +56,16 @@ it("S48: counts the ballot with the highest number, and two different ones with 
     }),
     { numRuns: 60 },
   );
+});
+
+it("makes the record without decoding the signed ballots again", () => {
+  const { table, cast } = opened();
+  cast("ann", "yes", 1);
+  table.call("ann", "close", { name: "m" });
+  const parse = vi.spyOn(JSON, "parse");
+  onTestFinished(() => parse.mockRestore());
+  expect(table.ask(recordQuery, { name: "m" })).toHaveProperty("record.predicate.outcome.choice", "yes");
+  expect(parse.mock.calls.filter(([text]) => text.includes("predicateType"))).toEqual([]);
 });
 
 it("S47: takes no ballot that is unsigned, for another motion, or by another voter's key", () => {
