@@ -20,17 +20,21 @@ function hosted() {
   return { group, hub, answer, answers };
 }
 
-test.each(["changes", "entries"])("calls that wait for %s get a slice of each turn", async (kind) => {
-  const { group, hub, answer, answers } = hosted();
-  for (let count = 0; count < 100; count++) {
-    if (kind === "changes") hub.changes(Uint8Array.of(9), 1, answer);
-    else hub.entries(1, answer);
-  }
-  group.restore(9);
-  await turn();
-  expect(answers).toHaveLength(6);
-  await until(() => answers.length === 100, "all are answered");
-});
+test.each(["changes", "entries", "certificates"])(
+  "calls that wait for %s get a slice of each turn",
+  async (kind) => {
+    const { group, hub, answer, answers } = hosted();
+    for (let count = 0; count < 100; count++) {
+      if (kind === "changes") hub.changes(Uint8Array.of(9), 1, answer);
+      else if (kind === "entries") hub.entries(1, answer);
+      else hub.certificate(1, answer);
+    }
+    group.restore(9);
+    await turn();
+    expect(answers).toHaveLength(6);
+    await until(() => answers.length === 100, "all are answered");
+  },
+);
 
 test("a thousand clients hear of elections a few at a time, and each of the last one", async () => {
   const { group, hub, answer, answers } = hosted();

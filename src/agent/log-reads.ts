@@ -57,8 +57,9 @@ export class LogReads {
   }
 
   certificate(index: number, done: (answer: CertificateAnswer) => void): Cancel {
-    return this.#polls.add(() => {
+    return this.#polls.add((isOver) => {
       const { appliedIndex, access, proofs } = this.#group;
+      if (index <= appliedIndex && isOver()) return false;
       const earliest = access?.readableFrom ?? 0;
       const held = proofs && this.#hosted()?.recordAt(logIndex(Math.max(index, 1)));
       if (proofs === undefined) done({ kind: "unsigned" });
