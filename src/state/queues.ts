@@ -19,6 +19,7 @@ import {
   nextDueMs,
   queueKey,
   type QueueRow,
+  type SeenBlockers,
   type Task,
   taskOf,
   TaskQueue,
@@ -169,7 +170,8 @@ export const queueParts: TableMachineParts = {
     blocked: (table, fields) => {
       const name = fields.name("name");
       const found = tasksThatAre("blocked", table, name, limits.tableRowsPerReplyMax, 0);
-      return { tasks: fitting(found, (task) => placeOf(table, name, task)) };
+      const seen: SeenBlockers = new Map();
+      return { tasks: fitting(found, (task) => placeOf(table, name, task, seen)) };
     },
   },
 };
@@ -346,8 +348,8 @@ function fitting<Shown extends Json>(found: readonly Task[], show: (task: Task) 
   return all;
 }
 
-function placeOf(table: Table, name: string, task: Task): TaskPlace {
-  return { id: task.id, state: task.state, waitsFor: blockersOf(table, name, task) };
+function placeOf(table: Table, name: string, task: Task, seen?: SeenBlockers): TaskPlace {
+  return { id: task.id, state: task.state, waitsFor: blockersOf(table, name, task, seen) };
 }
 
 export const queuesAreFull = "there are as many tasks as the limits allow: see queueRowsMax";

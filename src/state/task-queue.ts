@@ -84,6 +84,10 @@ interface DependentTask extends Reference {
   readonly queue: string;
 }
 
+type Blocker = DependentTask & Pick<Task, "state">;
+/** By id. Undefined: that task has ended. */
+export type SeenBlockers = Map<number, Blocker | undefined>;
+
 interface TaskInQueue {
   readonly queue: string;
   readonly task: Task;
@@ -433,22 +437,29 @@ export function valueOf(table: Table, name: string, id: number): Json {
   );
 }
 
-/** What a blocked task waits for now: other tasks, or the first of its key. */
+/**
+ * What a blocked task waits for now: other tasks, or the first of its key. `seen`: the dependencies that this query has
+ * looked up, since a thousand tasks may share a hundred.
+ */
 export function blockersOf(
   table: Table,
   name: string,
   task: Task,
-): readonly (DependentTask & Pick<Task, "state">)[] {
+  seen: SeenBlockers = new Map(),
+): readonly Blocker[] {
   if (task.state !== "blocked") return [];
   if ((task.waitsFor ?? 0) === 0) {
     const first = firstOfKey(table, name, task.key);
     return first === undefined ? [] : [{ queue: name, id: first.id, state: first.state }];
   }
-  return (linksOf(table, task.id)?.after ?? []).flatMap((id) => {
-    if (table.get(afterKey(id, task.id)) === undefined) return [];
-    const found = findTask(table, name, id);
-    return found === undefined ? [] : { queue: found.queue, id, state: found.task.state };
+  const blockers = (linksOf(table, task.id)?.after ?? []).map((id) => {
+    if (!seen.has(id)) {
+      const found = table.get<DependentTask>(afterKey(id, task.id)) && findTask(table, name, id);
+      seen.set(id, found && { queue: found.queue, id, state: found.task.state });
+    }
+    return seen.get(id);
   });
+  return blockers.filter((blocker) => blocker !== undefined);
 }
 
 /** An unfinished task of any queue. Those of version 1 are found only in the queue `name`. */

@@ -5,6 +5,7 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import type { Backlog, TaskPlace } from "./queues.ts";
+import { Table } from "./table.ts";
 import { type Claimed, nothing, Queues, ttlMs } from "./test-queues.ts";
 
 function placeOf(queues: Queues, id: number, name = "mail"): TaskPlace | null {
@@ -49,6 +50,18 @@ describe("a task that waits for others", () => {
       tasks: [{ id, state: "blocked", waitsFor: [{ queue: name, id: plan, state: "ready" }] }],
     });
     expect(parse.mock.calls.filter(([text]) => text.includes("large")).length).toBe(0);
+  });
+
+  it("is listed without looking up a shared dependency again", () => {
+    const queues = new Queues();
+    const after = Array.from({ length: 20 }, () => queues.enqueue("build"));
+    for (let count = 0; count < 30; count++) queues.enqueue("test", { after });
+    for (let count = 0; count < 10; count++) queues.acknowledge(queues.take());
+    const get = vi.spyOn(Table.prototype, "get");
+    onTestFinished(() => get.mockRestore());
+    const { tasks } = queues.ask<{ tasks: TaskPlace[] }>("blocked", { name: "mail" });
+    expect(tasks.at(-1)!.waitsFor.map(({ id }) => id)).toEqual(after.slice(10));
+    expect(get.mock.calls.length).toBeLessThanOrEqual(30 + 2 * 20);
   });
 
   it("S35: waits while one of them is a dead letter, which keeps its id when it is retried", () => {
