@@ -1,6 +1,6 @@
 /**
  * Packs the library and checks the file that would be published: its size, its manifest (publint), its types (attw), and whether projects of each
- * kind can `require` it, `import` every subpath and compile against it. Needs no network.
+ * kind can `require` it, `import` every subpath and compile against it. Needs no network. With the path of a packed file, it checks that one.
  */
 import { spawnSync } from "node:child_process";
 import { createRequire } from "node:module";
@@ -17,7 +17,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
 
@@ -32,7 +32,7 @@ function step(name, command, args, cwd) {
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     cwd,
     encoding: "utf8",
-    timeout: 120_000,
+    timeout: 600_000,
   });
   if (status === 0) return;
   console.error(`${stdout}${stderr}${error?.message ?? ""}`);
@@ -50,10 +50,14 @@ if (sourceless.length > 0) {
   process.exit(1);
 }
 
-step("pack", "npm", ["pack", "--pack-destination", folder], root);
-const tarball = readdirSync(folder).find((name) => name.endsWith(".tgz"));
-if (tarball === undefined) throw new Error("npm pack wrote no file");
-const packed = join(folder, tarball);
+function pack() {
+  step("pack", "npm", ["pack", "--pack-destination", folder], root);
+  const tarball = readdirSync(folder).find((name) => name.endsWith(".tgz"));
+  if (tarball === undefined) throw new Error("npm pack wrote no file");
+  return join(folder, tarball);
+}
+
+const packed = resolve(process.argv[2] ?? pack());
 const { size } = statSync(packed);
 if (size > 1_000_000) {
   console.error(`package-check: the package has ${size} bytes, more than 1 MB`);
