@@ -110,9 +110,13 @@ async function useLeases(notes: Notes, place: Workplace): Promise<void> {
 async function useGates(notes: Notes): Promise<void> {
   for (const name of ["ran", "ran"]) await notes.run("once", name, "--", node, "-p", "1");
   await notes.run("once", "doubt", "--", node, "-e", "process.exit(1)");
-  await notes.run("once", "asks", "--approver", "ann", "--wait", "100ms", "--", node, "-p", "1");
-  const { gates } = await notes.run("gates");
-  const doubt = (gates as { name: string; token: number }[]).find(({ name }) => name === "doubt");
+  let gates: { name: string; token: number }[] = [];
+  // On a busy machine, the wait can end before the request has reached the group.
+  while (!gates.some(({ name }) => name === "asks")) {
+    await notes.run("once", "asks", "--approver", "ann", "--wait", "100ms", "--", node, "-p", "1");
+    gates = (await notes.run("gates"))["gates"] as typeof gates;
+  }
+  const doubt = gates.find(({ name }) => name === "doubt");
   await notes.run("gates approve", "asks", "--as", "ann");
   await notes.run("gates resolve", "doubt", String(doubt?.token), "--not-run");
   await notes.run("gates forget", "ran");
