@@ -213,12 +213,10 @@ function leftAlone(
   const { outgoing = [] } = newest;
   const isQuorumOf = (voters: readonly string[]): boolean =>
     voters.filter((id) => together.has(id)).length >= neededOf(voters.length, sizesIn(newest));
+  const goesOn = isQuorumOf(newest.members) && (outgoing.length === 0 || isQuorumOf(outgoing));
+  if (!goesOn) return [];
   return statuses.filter(
-    ({ status }) =>
-      status.term > leader.term &&
-      (status.role === "candidate" || status.leader === undefined) &&
-      isQuorumOf(newest.members) &&
-      (outgoing.length === 0 || isQuorumOf(outgoing)),
+    ({ status }) => status.term > leader.term && (status.role === "candidate" || status.leader === undefined),
   );
 }
 
