@@ -56,7 +56,7 @@ test("the wait ends once too few agents are left", { timeout: 19_000 }, async ()
 test("agents that end are never too few if the group has voters elsewhere", async () => {
   const cluster = await started({ count: 2, voters, hasOthers: true });
   const tooFew = vi.fn<() => void>();
-  void cluster.tooFewLeft.then(tooFew);
+  void cluster.untilTooFew().then(tooFew);
   await cluster.stop();
   await nextTurn();
   expect(tooFew).not.toHaveBeenCalled();

@@ -31,25 +31,34 @@ export async function awaitLeader(
   context: Pick<CommandContext, "interrupts">,
 ): Promise<Leader | Leaderless> {
   const sinceMs = performance.now();
-  const waiting = controllerUnder(context.interrupts);
-  void running.cluster.tooFewLeft.then(() => waiting.abort());
   try {
-    return await servingLeader(running.folder, leaderlessMsMax, { interrupts: waiting.signal });
-  } catch (first) {
-    if (context.interrupts.aborted) throw first;
-    let error = first;
-    // If this process was suspended, its time ran out although the agents serve.
-    const found = await servingLeader(running.folder, answerMsMax, context).catch((last: unknown) => {
-      if (context.interrupts.aborted) throw last;
-      // Our own abort explains nothing, and callers would take it for Ctrl-C.
-      if (waiting.signal.aborted) error = last;
-    });
-    if (found !== undefined) return found;
+    return await leaderInTime(running, context);
+  } catch (error) {
+    if (context.interrupts.aborted) throw error;
     const { code } = failureFrom(error);
     const isAnyUp = running.cluster.agents.some(({ state }) => state === "running");
     if (code === "CANNOT_CONNECT" || !isAnyUp) throw (await reportedFailure(running)) ?? error;
     if (!["NO_QUORUM", "TIMEOUT"].includes(code)) throw error;
-    return await explained(running, performance.now() - sinceMs);
+    return explained(running, performance.now() - sinceMs);
+  }
+}
+
+/** Waits for a leader until the timeout, or until too few agents are left. */
+async function leaderInTime(
+  { cluster, folder }: RunningCluster,
+  context: Pick<CommandContext, "interrupts">,
+): Promise<Leader> {
+  const waiting = controllerUnder(context.interrupts);
+  void cluster.untilTooFew().then(() => waiting.abort());
+  try {
+    return await servingLeader(folder, leaderlessMsMax, { interrupts: waiting.signal });
+  } catch (first) {
+    if (context.interrupts.aborted) throw first;
+    // We look once more: if this process was suspended, its time ran out although the agents serve.
+    return await servingLeader(folder, answerMsMax, context).catch((last: unknown) => {
+      // Our own abort explains nothing, and callers would take it for Ctrl-C.
+      throw waiting.signal.aborted ? last : first;
+    });
   } finally {
     waiting.abort();
   }

@@ -11,18 +11,25 @@ export interface ClusterStart {
   readonly commandOf?: (id: string) => readonly string[] | undefined;
 }
 
-/** Which agents must start: all, or so many of these voters. `hasOthers`: the group has more voters, elsewhere. */
-export type AgentsNeeded =
-  | "all"
-  | { readonly count: number; readonly voters: readonly string[]; readonly hasOthers?: boolean };
+/** So many of these voters. */
+interface Quorum {
+  readonly count: number;
+  readonly voters: readonly string[];
+  /** The group has more voters, elsewhere. */
+  readonly hasOthers?: boolean;
+}
+
+/** Which agents must start. */
+export type AgentsNeeded = "all" | Quorum;
+
+const everyAgent: Quorum = { count: Infinity, voters: [] };
 
 export class Cluster {
   readonly #agents = new Map<string, AgentProcess>();
   readonly #options: ClusterStart;
+  #needed: Quorum = everyAgent;
   /** Called whenever an agent's state or status changes. */
   onChange: () => void = () => {};
-  /** Resolves once fewer voters run than `start` needed. Never if voters elsewhere may make up for them. */
-  tooFewLeft: Promise<void> = new Promise(() => {});
 
   constructor(places: readonly AgentFolder[], options: ClusterStart = {}) {
     this.#options = options;
@@ -58,12 +65,8 @@ export class Cluster {
     interrupts.addEventListener("abort", giveUp);
     const started = await Promise.allSettled(this.agents.map(async (agent) => agent.start()));
     interrupts.removeEventListener("abort", giveUp);
-    const { count, voters, hasOthers = false } = needed === "all" ? { count: Infinity, voters: [] } : needed;
-    const left = (): number => voters.filter((id) => this.agent(id)?.state === "running").length;
-    this.tooFewLeft = new Promise((resolve) => {
-      if (hasOthers) return;
-      for (const agent of this.agents) void agent.untilEnded().then(() => left() < count && resolve());
-    });
+    this.#needed = needed === "all" ? everyAgent : needed;
+    const { count, voters } = this.#needed;
     if (started.every((result) => result.status === "fulfilled")) return;
     if (interrupts.aborted || this.agents.some((agent) => agent.wasInterrupted)) {
       await this.stop();
@@ -85,6 +88,16 @@ export class Cluster {
       failures,
       `${up} of ${voters.length} agents run, but ${count} ${count === 1 ? "is" : "are"} needed.`,
     );
+  }
+
+  /** Resolves once fewer voters run than `start` needed. Never if voters elsewhere may make up for them. */
+  async untilTooFew(): Promise<void> {
+    const { count, voters, hasOthers = false } = this.#needed;
+    const left = (): number => voters.filter((id) => this.agent(id)?.state === "running").length;
+    await new Promise<void>((resolve) => {
+      if (hasOthers) return;
+      for (const agent of this.agents) void agent.untilEnded().then(() => left() < count && resolve());
+    });
   }
 
   /** Stops all agents; resolves once no process is left. */
