@@ -305,7 +305,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
       begin((write, asKind = kind) => {
         answer(() => this.#send(asKind, group, (writer) => write(writer.uint32(number))));
       });
-    this.#requests.ask(number, mayWait, start, kind === "queryAnswer" ? "query" : "other");
+    this.#requests.ask(number, mayWait, start, kind === "queryAnswer");
   }
 
   /** The client has so many unread bytes that another answer would only wait, too. */

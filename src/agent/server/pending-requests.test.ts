@@ -29,7 +29,7 @@ class Client {
       this.#most = Math.max(this.#most, this.open.size);
       return how === "later" ? undefined : () => void this.open.delete(number);
     };
-    this.requests.ask(number, true, begin, how === "query" ? "query" : "other");
+    this.requests.ask(number, true, begin, how === "query");
   }
 
   /** The most that were open at once since the last call. */

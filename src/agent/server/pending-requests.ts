@@ -11,14 +11,12 @@ import type { Cancel } from "../../net/gateway.ts";
  */
 export type Begin = (answer: (send: () => void) => void) => Cancel | undefined;
 
-/** A query is never a long poll, although it can be cancelled like one. */
-type RequestKind = "query" | "other";
-
 interface Request {
   readonly number: number;
   readonly begin: Begin;
   readonly mayWait: boolean;
-  readonly kind: RequestKind;
+  /** A query is never a long poll, although it can be cancelled like one. */
+  readonly isQuery: boolean;
   /** Identifies the latest attempt; 0 while deferred, and once answered. Answers to other attempts are dropped. */
   attempt: number;
   takeBack: Cancel | undefined;
@@ -50,8 +48,8 @@ export class PendingRequests {
   }
 
   /** `mayWait`: the request is read-only, so it can be deferred and restarted. */
-  ask(number: number, mayWait: boolean, begin: Begin, kind: RequestKind = "other"): void {
-    const request: Request = { number, begin, mayWait, kind, attempt: 0, takeBack: undefined };
+  ask(number: number, mayWait: boolean, begin: Begin, isQuery = false): void {
+    const request: Request = { number, begin, mayWait, isQuery, attempt: 0, takeBack: undefined };
     this.#requests.add(number, request);
     if (mayWait && (this.#held.size > 0 || this.#isBehind())) this.#held.set(number, request);
     else this.#start(request);
@@ -73,7 +71,7 @@ export class PendingRequests {
       this.#held.delete(number);
       this.#start(request);
       // Don't count what may be a long poll: it defers itself if needed. Nor a request that is already answered.
-      const mayBeLongPoll = request.takeBack !== undefined && request.kind !== "query";
+      const mayBeLongPoll = request.takeBack !== undefined && !request.isQuery;
       if (!mayBeLongPoll && request.attempt > 0) this.#resumed.add(request);
     }
   }
