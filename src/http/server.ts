@@ -216,7 +216,9 @@ function foreignOrigin({ headers, socket }: IncomingMessage, guest: Guest): Quor
     .toLowerCase()
     .replace(/:\d+$/, "")
     .replace(/^\[(.*)\]$/, "$1");
-  const isExpected = "encrypted" in socket || socket.remoteAddress === undefined || isLoopback(name);
+  // An agent with keys refuses plain HTTP for every host, and that is the reason to give.
+  const hasKeys = "encrypted" in socket || guest.visitor.objection !== undefined;
+  const isExpected = hasKeys || socket.remoteAddress === undefined || isLoopback(name);
   const isSame = origin === undefined || (URL.canParse(origin) && new URL(origin).host === host);
   if (isExpected) guest.host = host;
   if (isExpected && isSame) return undefined;

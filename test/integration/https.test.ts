@@ -97,9 +97,10 @@ test("a client without a certificate, with an untrusted one, or without TLS is t
   const strange = readFileSync(await (await TestKeys.make()).add("ann", { isAgent: false }));
   const large = "x".repeat(3_000_000);
   for (const [place, options, why] of [
-    [url, { ca }, "there is none"],
+    [url, { ca }, "needs a certificate or a token"],
     [url, { ca, cert: strange, key: strange }, "does not trust the other side's certificate"],
     [url.replace("https", "http"), {}, "over TLS"],
+    [url.replace("https", "http"), { headers: { host: "agents.example.com" } }, "over TLS"],
   ] as const) {
     for (const body of [undefined, large]) {
       const method = body === undefined ? "GET" : "PUT";

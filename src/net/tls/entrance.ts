@@ -92,10 +92,12 @@ export class Entrance {
       this.#enter(socket, { where, party });
       return;
     }
-    const why =
-      party === undefined ? "there is none" : distrust(String(socket.authorizationError), "its clock");
-    const objection = `it does not trust the other side's certificate: ${why}`;
-    this.#enter(socket, { where, objection, needsToken: party === undefined });
+    if (party === undefined) {
+      this.#enter(socket, { where, objection: "it needs a certificate or a token", needsToken: true });
+      return;
+    }
+    const why = distrust(String(socket.authorizationError), "its clock");
+    this.#enter(socket, { where, objection: `it does not trust the other side's certificate: ${why}` });
   }
 
   #enter(socket: Socket, visitor: Visitor): void {
