@@ -7,11 +7,10 @@ import { problemSchema } from "./problem.ts";
 import { common } from "./query.ts";
 import type { Route } from "./route.ts";
 
-/** `input`: what clients send. */
-function schemaOf(schema: v.GenericSchema, typeMode: "input" | "output"): Record<string, unknown> {
+function schemaOf(schema: v.GenericSchema): Record<string, unknown> {
   // Checks that JSON Schema can't express are in the descriptions.
   const { $schema: _, ...described } = toJsonSchema(schema, {
-    typeMode,
+    typeMode: "input",
     errorMode: "ignore",
     target: "draft-2020-12",
     // Without a format, generators for Go choose 32 bits, which round a time to two minutes.
@@ -35,12 +34,12 @@ const parameter = (
 function streamOf({ answer, event = answer }: Route): object {
   const description =
     "Server-sent events. `x-data` describes the JSON in `data`. An event `problem` has a Problem instead, and ends the stream.";
-  return { type: "string", description, "x-data": schemaOf(event, "input") };
+  return { type: "string", description, "x-data": schemaOf(event) };
 }
 
 function operationOf(route: Route): object {
   const { does, path, method, query, body, answer } = route;
-  const { properties = {}, required = [] } = schemaOf(v.strictObject({ ...common, ...query }), "input") as {
+  const { properties = {}, required = [] } = schemaOf(v.strictObject({ ...common, ...query })) as {
     properties?: Record<string, Record<string, unknown>>;
     required?: readonly string[];
   };
@@ -61,20 +60,20 @@ function operationOf(route: Route): object {
     content: { "application/problem+json": { schema: { $ref: "#/components/schemas/Problem", ...more } } },
   });
   const problems = Object.entries(route.found ?? {}).map(
-    ([status, found]) => [status, problem({ properties: { found: schemaOf(found, "input") } })] as const,
+    ([status, found]) => [status, problem({ properties: { found: schemaOf(found) } })] as const,
   );
   return {
     operationId: `${method.toLowerCase()}${path.replace(/^\/v1/, "").replaceAll(/[^a-z]+(\w?)/gi, (_, letter: string) => letter.toUpperCase())}`,
     summary: does,
     parameters: [...named, ...asked, ...(method === "GET" || route.ignoresKey ? [] : [key])],
     ...(body !== undefined && {
-      requestBody: { required: true, content: { "application/json": { schema: schemaOf(body, "input") } } },
+      requestBody: { required: true, content: { "application/json": { schema: schemaOf(body) } } },
     }),
     responses: {
       200: {
         description: "Done.",
         content: {
-          [route.type ?? "application/json"]: { schema: schemaOf(answer, "input") },
+          [route.type ?? "application/json"]: { schema: schemaOf(answer) },
           ...(route.stream !== undefined && { "text/event-stream": { schema: streamOf(route) } }),
         },
       },
@@ -97,7 +96,7 @@ export function openApi(routes: readonly Route[]): object {
     paths,
     security: [{}, { token: [] }, { certificate: [] }],
     components: {
-      schemas: { Problem: schemaOf(problemSchema, "output") },
+      schemas: { Problem: schemaOf(problemSchema) },
       securitySchemes: { token: { type: "http", scheme: "bearer" }, certificate: { type: "mutualTLS" } },
     },
   };
