@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { badOption, isList, readOptions, shown, type OptionList } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import { agentId, type AgentId } from "../core/ids.ts";
+import { isWellFormed } from "../core/text.ts";
 import { checkWireVersion, type WireVersion } from "../core/wire-version.ts";
 import type { AgentOptions as RuntimeOptions } from "../agent/agent.ts";
 import {
@@ -375,7 +376,7 @@ function checkCluster(cluster: unknown): Uint8Array {
 
 /** The name is stored in the log with each command of the client, and in the agents' log messages. */
 function checkClientName(name: unknown): string {
-  const fits = typeof name === "string" && name !== "" && name.length <= 64 && !/\p{Surrogate}/u.test(name);
+  const fits = typeof name === "string" && name !== "" && name.length <= 64 && isWellFormed(name);
   if (fits) return name;
   throw new QuorateError("BAD_NAME", `${shown(name)} is not a name for a client.`, {
     outcome: "notDone",

@@ -6,7 +6,7 @@
 import { ByteReader, ByteWriter } from "./bytes.ts";
 import { MalformedError } from "./errors.ts";
 import { limits } from "./limits.ts";
-import { encodeText } from "./text.ts";
+import { utf8Length } from "./text.ts";
 
 /**
  * 1: the first release. 2: digests and snapshots hold only the kinds of state that are in use, so a new kind does not change
@@ -141,7 +141,7 @@ function readKinds<T>(reader: ByteReader, read: () => T): Map<string, T> {
   if (count > limits.kindsOfStateMax) throw new MalformedError("more kinds of state than the limit");
   while (kinds.size < count) {
     const name = reader.text();
-    if (encodeText(name).length > limits.nameBytesMax)
+    if (utf8Length(name) > limits.nameBytesMax)
       throw new MalformedError("a kind of state has too long a name");
     if (kinds.has(name)) throw new MalformedError("a kind of state is named twice");
     kinds.set(name, read());

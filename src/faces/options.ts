@@ -122,7 +122,6 @@ export function firstGiven(checked: object): string | undefined {
 }
 
 const timeoutMsDefault = 5_000;
-const halfSurrogate = /\p{Surrogate}/u;
 
 export const ordinaryCall: CheckedCall = Object.freeze({
   timeoutMs: timeoutMsDefault,
@@ -278,7 +277,7 @@ export function checkRequestId(what: string, requestId: unknown): string {
       `Give at most ${limits.requestIdBytesMax} bytes of text.`,
     );
   }
-  if (halfSurrogate.test(requestId)) {
+  if (!isWellFormed(requestId)) {
     throw badOption(`${what} is not well-formed text.`, "Leave out half surrogate pairs.");
   }
   if (requestId.startsWith("@") && !ownRequestId.test(requestId)) {

@@ -2,7 +2,7 @@
 import { badOption, isRecord, reading, shown } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import { setOwn } from "../core/json.ts";
-import { utf8Length } from "../core/text.ts";
+import { isWellFormed, utf8Length } from "../core/text.ts";
 import { checkMachine, type Json, type Machine, type Plain } from "../state/index.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
 import { gateFace, type GateFace } from "./gates/gate-face.ts";
@@ -288,8 +288,7 @@ const sharedKinds: readonly (() => AnySharedKind)[] = [shared, counters, highest
 const statesByName = "Give each a name, like { config: map(), counter: defineMachine({ … }) }.";
 
 function checkName(name: string): string {
-  const isText = !/\p{Surrogate}/u.test(name);
-  if (name !== "" && name !== accessMachine && isText && utf8Length(name) <= 255) return name;
+  if (name !== "" && name !== accessMachine && isWellFormed(name) && utf8Length(name) <= 255) return name;
   throw badOption(
     `${shown(name)} is not a name for a state.`,
     `Use 1 to 255 bytes of text; the empty name and ${accessMachine} are the group's own.`,
