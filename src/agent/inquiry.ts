@@ -28,7 +28,8 @@ export interface InquiryOptions extends Asker {
 const checkIntervalMs = 2000;
 /** Backoff between snapshot requests, which cost other agents work. */
 const snapshotWaitMs = { min: 2000, max: 600_000 };
-const snapshotMsMax = 5000;
+/** For one snapshot request. */
+const timeoutMs = 5000;
 
 export class Inquiry {
   readonly #options: InquiryOptions;
@@ -94,18 +95,10 @@ export class Inquiry {
     const isRefused = ({ id }: AgentAddress): boolean => id === refused;
     const inOrder = [...known.filter(isRefused), ...known.filter((agent) => !isRefused(agent))];
     const agents = inOrder.map(({ address }) => address);
+    const request = { name: clientNameOf(self), cluster, credentials, agents, signal, timeoutMs };
     for (const group of groups) {
-      const wanted = {
-        name: clientNameOf(self),
-        cluster,
-        credentials,
-        agents,
-        group,
-        at: "local",
-        signal,
-      } as const;
       // oxlint-disable-next-line no-await-in-loop -- a snapshot costs the agent that takes it
-      const backup = await RemoteBackup.open({ ...wanted, timeoutMs: snapshotMsMax }).catch(() => undefined);
+      const backup = await RemoteBackup.open({ ...request, group, at: "local" }).catch(() => undefined);
       backup?.close();
       if (signal.aborted) return;
       if (backup === undefined) continue;

@@ -129,7 +129,8 @@ export class Replica {
   }
 
   async #run(started: () => void, refused: (error: Error) => void): Promise<void> {
-    let [isStarted, failure] = [false, undefined as Error | undefined];
+    let isStarted = false;
+    let failure: Error | undefined;
     const ready = (): void => {
       isStarted = true;
       started();

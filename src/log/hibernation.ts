@@ -143,8 +143,7 @@ function mayBeAsked(state: LogState, peer: Progress): boolean {
 
 function ask(state: LogState, leading: LeaderState, peer: Progress): void {
   leading.idle.asked.set(peer, leading.beat);
-  const message = { kind: "hibernate", term: state.term, last: state.log.last } as const;
-  state.send(peer.id, message);
+  state.send(peer.id, { kind: "hibernate", term: state.term, last: state.log.last });
 }
 
 export function receiveHibernating(

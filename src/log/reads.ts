@@ -222,14 +222,9 @@ function sendRequest(state: LogState, role: FollowerState): void {
   state.send(role.leader, { kind: "readRequest", ticket: role.requestedReads });
 }
 
-/** Repeats a request after two heartbeat intervals, since it or its answer may be lost. */
+/** Repeats an open request after two heartbeat intervals, since it or its answer may be lost. */
 export function resendReadRequest(state: LogState, role: FollowerState): void {
-  if (
-    role.requestedReads === undefined ||
-    state.now.monotonic - role.requestedAt < 2 * state.heartbeatInterval
-  )
-    return;
-  sendRequest(state, role);
+  if (state.now.monotonic - role.requestedAt >= 2 * state.heartbeatInterval) sendRequest(state, role);
 }
 
 export function receiveReadAnswer(state: LogState, _from: AgentId, { ticket, outcome }: ReadAnswer): void {

@@ -305,12 +305,8 @@ function gather(pieces: readonly Uint8Array[]): Uint8Array[] {
   for (let first = 0; first < pieces.length;) {
     let total = 0;
     let next = first;
-    for (
-      let piece = pieces[next];
-      piece !== undefined && piece.length <= copiedBytesMax;
-      piece = pieces[next]
-    ) {
-      total += piece.length;
+    while (next < pieces.length && pieces[next]!.length <= copiedBytesMax) {
+      total += pieces[next]!.length;
       next += 1;
     }
     if (next - first > 1) chunks.push(Buffer.concat(pieces.slice(first, next), total));

@@ -262,10 +262,7 @@ function firstRequest(
   if (policy === undefined) return undefined;
   const approvals = newApprovals(fields.value("args") ?? null, policy);
   if (context.version < 2) return approvals;
-  const asked = {
-    ...approvals,
-    asker: personOf(context),
-  };
+  const asked = { ...approvals, asker: personOf(context) };
   return rule === undefined ? asked : askUnder(rule, asked, row);
 }
 

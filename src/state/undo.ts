@@ -96,8 +96,7 @@ class UndoRecorder implements ProxyHandler<object> {
 
   rollBack(): void {
     this.#inherited?.restore();
-    for (let last = this.#undoLog.length - 1; last >= 0; last--) {
-      const { target, key, existed, before } = this.#undoLog[last]!;
+    for (const { target, key, existed, before } of this.#undoLog.toReversed()) {
       // A write to a frozen object has failed, and so would its reversal. That must not end the rollback.
       if (!existed) Reflect.deleteProperty(target, key);
       else if (Object.hasOwn(target, key)) Reflect.set(target, key, before);

@@ -24,13 +24,13 @@ export class FleetClient {
 
   /** Registers a custom kind of value. Throws `BAD_OPTION` if the agent is in another process. */
   learn(kind: ValueKind): void {
-    if (this.#gateway.learn !== undefined) this.#gateway.learn(kind);
-    else {
+    if (this.#gateway.learn === undefined) {
       throw badOption(
         "A function that joins values can't be given to an agent in another process.",
         "Use it with an agent of your own (Agent.start) or within one process (createConsensus).",
       );
     }
+    this.#gateway.learn(kind);
   }
 
   /**
