@@ -12,8 +12,8 @@ export type CompareKeyOf = (slot: number, bytes: Uint8Array, from: number, to: n
 
 interface Leaf {
   readonly slots: number[];
-  /** Generation in which this leaf was created. Leaves of earlier generations are shared with a frozen view. */
-  readonly age: number;
+  /** When this leaf was created. Leaves of earlier generations are shared with a frozen view. */
+  readonly generation: number;
 }
 
 const leafSlotsMax = 256;
@@ -26,7 +26,7 @@ export class KeyOrder {
   /** Where the last search ended. Tried first, because keys often ascend, as in a log or a counter. */
   #leaf = 0;
   #position = 0;
-  #age = 0;
+  #generation = 0;
 
   constructor(compare: CompareKeyOf) {
     this.#compare = compare;
@@ -46,7 +46,7 @@ export class KeyOrder {
   append(slot: number): void {
     const at = this.#leaves.length - 1;
     if (at >= 0 && this.#leaves[at]!.slots.length < leafSlotsMax) this.#ownLeaf(at).slots.push(slot);
-    else this.#leaves.push({ slots: [slot], age: this.#age });
+    else this.#leaves.push({ slots: [slot], generation: this.#generation });
   }
 
   /** The key must have this slot. */
@@ -82,7 +82,7 @@ export class KeyOrder {
 
   /** All slots as they are now, in order, to be read once. Takes time in proportion to the leaves. */
   freeze(): Iterable<number> {
-    this.#age += 1;
+    this.#generation += 1;
     return slotsOf([...this.#leaves], 0, 0);
   }
 
@@ -111,8 +111,8 @@ export class KeyOrder {
   /** The leaf, copied first if a frozen view shares it. */
   #ownLeaf(at: number): Leaf {
     const leaf = this.#leaves[at]!;
-    if (leaf.age === this.#age) return leaf;
-    const own = { slots: leaf.slots.slice(), age: this.#age };
+    if (leaf.generation === this.#generation) return leaf;
+    const own = { slots: leaf.slots.slice(), generation: this.#generation };
     this.#leaves[at] = own;
     return own;
   }
@@ -122,7 +122,7 @@ export class KeyOrder {
     // Split the last leaf at its end, so that ascending keys (a log, a counter) leave full leaves behind.
     const isLast = at === this.#leaves.length - 1;
     const kept = isLast ? leafSlotsMax : leafSlotsMax / 2;
-    this.#leaves.splice(at + 1, 0, { slots: slots.splice(kept), age: this.#age });
+    this.#leaves.splice(at + 1, 0, { slots: slots.splice(kept), generation: this.#generation });
   }
 
   /** Merges a small leaf with a neighbour, if the result still has room to grow. */
@@ -135,7 +135,7 @@ export class KeyOrder {
     const left = at > 0 ? at - 1 : at;
     const [first, second] = [this.#leaves[left]!.slots, this.#leaves[left + 1]?.slots];
     if (second === undefined || first.length + second.length > leafSlotsMax - leafSlotsMin) return;
-    this.#leaves.splice(left, 2, { slots: [...first, ...second], age: this.#age });
+    this.#leaves.splice(left, 2, { slots: [...first, ...second], generation: this.#generation });
   }
 }
 

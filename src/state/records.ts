@@ -48,8 +48,8 @@ interface Page {
   readonly numbers: Int32Array;
   /** The slab of each record; undefined for free slots. */
   readonly slabs: (Slab | undefined)[];
-  /** Generation in which this page was created. Pages of earlier generations are shared with a frozen view. */
-  readonly age: number;
+  /** When this page was created. Pages of earlier generations are shared with a frozen view. */
+  readonly generation: number;
 }
 
 /** Fields of a slot. Its record is `bytes[from … from + byteLength)` of its slab; `a` to `d` are its hash. */
@@ -78,7 +78,7 @@ export class Records {
   readonly #slabs = new Slabs();
   readonly #free: number[] = [];
   #slots = 0;
-  #age = 0;
+  #generation = 0;
   readonly #hash = emptyHash();
   /** Sum of the hashes of all records with their versions. */
   readonly sum: HashSum = new HashSum();
@@ -187,7 +187,7 @@ export class Records {
   /** All records as they are now, in key order, to be read once. Takes time in proportion to the pages. */
   freeze(): Iterable<VersionedRecord> {
     this.#slabs.share();
-    this.#age += 1;
+    this.#generation += 1;
     return recordsAt([...this.#pages], this.#order.freeze());
   }
 
@@ -267,11 +267,11 @@ export class Records {
   #ownPage(slot: number): Page {
     const number = slot >> pageBits;
     const page = this.#pages[number];
-    if (page?.age === this.#age) return page;
+    if (page?.generation === this.#generation) return page;
     const own = {
       numbers: page?.numbers.slice() ?? new Int32Array(pageSlots * numbersPerSlot),
       slabs: page?.slabs.slice() ?? [],
-      age: this.#age,
+      generation: this.#generation,
     };
     assert(number <= this.#pages.length, "pages are added one by one");
     this.#pages[number] = own;

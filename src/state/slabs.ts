@@ -13,8 +13,8 @@ const slabBytes = 16 * 1024;
 /** Longer strings get their own array, whose cost hardly matters. */
 const packedBytesMax = slabBytes / 8;
 const sparesMax = 64;
-/** The age of slabs over borrowed bytes (a snapshot's pieces). It matches no generation, so they are never reused. */
-const ageOfOthers = -1;
+/** For slabs over borrowed bytes (a snapshot's pieces), so that they are never reused. */
+const noGeneration = -1;
 /** This much may always be wasted. */
 const wasteBytesMin = 4 * slabBytes;
 
@@ -25,8 +25,8 @@ interface Usage {
 export class Slab {
   readonly bytes: Uint8Array;
   readonly view: DataView;
-  /** Generation in which this slab was created. Slabs of earlier generations are shared with a snapshot. */
-  readonly age: number;
+  /** When this slab was created. Slabs of earlier generations are shared with a snapshot. */
+  readonly generation: number;
   /** Only the first `#count` are valid. We keep the array's length, because emptying it would free its memory. */
   readonly #slots: number[] = [];
   #count = 0;
@@ -37,11 +37,11 @@ export class Slab {
   sparseAt = -1;
 
   /** The first `filled` bytes are never written to. */
-  constructor(bytes: Uint8Array, age: number, usage: Usage, filled = 0) {
+  constructor(bytes: Uint8Array, generation: number, usage: Usage, filled = 0) {
     this.#usage = usage;
     this.bytes = bytes;
     this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    this.age = age;
+    this.generation = generation;
     this.#filled = filled;
   }
 
@@ -87,7 +87,7 @@ export class Slab {
 }
 
 export class Slabs {
-  #age = 0;
+  #generation = 0;
   readonly #usage: Usage = { usedBytes: 0 };
   /** The first slab has no room, so that an empty state takes no memory. */
   #current = new Slab(new Uint8Array(0), 0, this.#usage);
@@ -103,24 +103,26 @@ export class Slabs {
 
   /** Starts a new generation: a snapshot now reads the existing slabs, so they must not be reused. */
   share(): void {
-    this.#age += 1;
+    this.#generation += 1;
     this.#spares = [];
   }
 
   roomFor(byteLength: number): Slab {
     if (byteLength > packedBytesMax) {
       this.heldBytes += byteLength;
-      return new Slab(new Uint8Array(byteLength), this.#age, this.#usage);
+      return new Slab(new Uint8Array(byteLength), this.#generation, this.#usage);
     }
     if (!this.#current.hasRoomFor(byteLength))
-      this.#continueIn(this.#spares.pop() ?? new Slab(new Uint8Array(slabBytes), this.#age, this.#usage));
+      this.#continueIn(
+        this.#spares.pop() ?? new Slab(new Uint8Array(slabBytes), this.#generation, this.#usage),
+      );
     return this.#current;
   }
 
   /** Wraps these bytes in a slab. They are neither copied nor written to. */
   slabOf(bytes: Uint8Array): Slab {
     if (this.#current.bytes !== bytes)
-      this.#continueIn(new Slab(bytes, ageOfOthers, this.#usage, bytes.length));
+      this.#continueIn(new Slab(bytes, noGeneration, this.#usage, bytes.length));
     return this.#current;
   }
 
@@ -153,7 +155,8 @@ export class Slabs {
   #recycle(slab: Slab): void {
     this.heldBytes -= slab.bytes.length;
     if (slab.sparseAt >= 0) this.#removeSparse(slab);
-    if (slab.bytes.length !== slabBytes || slab.age !== this.#age || this.#spares.length >= sparesMax) return;
+    const isReusable = slab.bytes.length === slabBytes && slab.generation === this.#generation;
+    if (!isReusable || this.#spares.length >= sparesMax) return;
     slab.clear();
     this.#spares.push(slab);
   }
