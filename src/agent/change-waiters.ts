@@ -27,19 +27,19 @@ export interface ChangesWanted {
 }
 
 /** Up to this many prefixes are searched one by one, which avoids copying unrelated changes. */
-const fewStarts = 8;
+const fewPrefixes = 8;
 
 interface Waiter extends ChangesWanted {
   dueAt: number;
   readonly machine: Machine;
   /** The filter as a string of one character per byte, for use as a map key. */
-  readonly start: string;
+  readonly prefix: string;
 }
 
 /** The waiting calls for one state machine. */
 class Machine {
   readonly name: string;
-  readonly byStart = new Map<string, Set<Waiter>>();
+  readonly byPrefix = new Map<string, Set<Waiter>>();
   /** The number of distinct prefixes of each length. */
   readonly lengths = new Map<number, number>();
   /** Waiters that are not pending have no change up to this index. Undefined before the first check. */
@@ -67,16 +67,16 @@ export class ChangeWaiters {
   }
 
   add({ filter, from, dueAt, done, cancelled, passed }: ChangesWanted): Cancel {
-    const start = textOf(filter);
-    const name = start.slice(0, 1 + (filter[0] ?? 0));
+    const prefix = textOf(filter);
+    const name = prefix.slice(0, 1 + (filter[0] ?? 0));
     const machine = this.#machines.get(name) ?? new Machine(name);
     this.#machines.set(name, machine);
     // No spread: V8 would give each of these objects a hidden class of its own.
-    const waiter: Waiter = { filter, from, dueAt, done, cancelled, passed, machine, start };
-    const same = machine.byStart.get(start);
+    const waiter: Waiter = { filter, from, dueAt, done, cancelled, passed, machine, prefix };
+    const same = machine.byPrefix.get(prefix);
     if (same === undefined) {
-      machine.byStart.set(start, new Set([waiter]));
-      machine.lengths.set(start.length, (machine.lengths.get(start.length) ?? 0) + 1);
+      machine.byPrefix.set(prefix, new Set([waiter]));
+      machine.lengths.set(prefix.length, (machine.lengths.get(prefix.length) ?? 0) + 1);
     } else same.add(waiter);
     this.#waiters.add(waiter);
     this.#pending.set(waiter, from);
@@ -144,35 +144,38 @@ export class ChangeWaiters {
   }
 
   #delete(waiter: Waiter): void {
-    const { machine, start } = waiter;
+    const { machine, prefix } = waiter;
     this.#waiters.delete(waiter);
     this.#pending.delete(waiter);
     this.#following.delete(waiter);
-    const same = machine.byStart.get(start);
+    const same = machine.byPrefix.get(prefix);
     same?.delete(waiter);
     if (same?.size !== 0) return;
-    machine.byStart.delete(start);
-    const count = machine.lengths.get(start.length)! - 1;
-    if (count > 0) machine.lengths.set(start.length, count);
-    else machine.lengths.delete(start.length);
-    if (machine.byStart.size === 0) this.#machines.delete(machine.name);
+    machine.byPrefix.delete(prefix);
+    const count = machine.lengths.get(prefix.length)! - 1;
+    if (count > 0) machine.lengths.set(prefix.length, count);
+    else machine.lengths.delete(prefix.length);
+    if (machine.byPrefix.size === 0) this.#machines.delete(machine.name);
   }
 }
 
 /** The waiters, grouped by prefix, that the changes since the last check may concern. */
-function concerned({ name, byStart, lengths, through }: Machine, state: WatchedState): Iterable<Set<Waiter>> {
+function concerned(
+  { name, byPrefix, lengths, through }: Machine,
+  state: WatchedState,
+): Iterable<Set<Waiter>> {
   if (through === undefined || through >= state.applied) return [];
-  if (byStart.size <= fewStarts)
-    return [...byStart.values()].filter(([first]) => isNews(state.changes(first!.filter, through + 1, 1)));
+  if (byPrefix.size <= fewPrefixes)
+    return [...byPrefix.values()].filter(([first]) => isNews(state.changes(first!.filter, through + 1, 1)));
   const groups = new Set<Set<Waiter>>();
   for (let from = through + 1; ;) {
     const found = state.changes(bytesOf(name), from, limits.watchAnswerChangesMax);
-    if (found.kind === "compacted") return byStart.values();
+    if (found.kind === "compacted") return byPrefix.values();
     if (found.changes.length === 0) return groups;
     for (const { bytes } of found.changes) {
       const key = name + textOf(changedKey(bytes));
       for (const length of lengths.keys()) {
-        const waiters = byStart.get(key.slice(0, length));
+        const waiters = byPrefix.get(key.slice(0, length));
         if (waiters !== undefined) groups.add(waiters);
       }
     }

@@ -141,11 +141,11 @@ export class Replica {
       // oxlint-disable-next-line no-await-in-loop -- one look after the other
       await this.#turn(ready).catch((error: Error) => {
         isDenied = (error as QuorateError).code === "DENIED";
-        const passes =
+        const isTransient =
           error instanceof QuorateError &&
           (error.code === "DATA_LOCKED" ||
             (isStarted && ["CANNOT_CONNECT", "DENIED", "DISK_FULL"].includes(error.code)));
-        if (passes) this.#tell("warn", `${error.message} ${error.hint}`);
+        if (isTransient) this.#tell("warn", `${error.message} ${error.hint}`);
         // If we ended now, our successor would not know of the loss, and serve the old data (E5).
         else if (isStarted && isStopPending(error))
           this.#tell(

@@ -173,7 +173,7 @@ function hibernateAfterPeers(state: LogState, leading: LeaderState): void {
   for (const peer of leading.peers.values()) {
     if (!state.absent.has(peer.id) && !idle.hibernatingPeers.has(peer)) return;
   }
-  if (!sleepersAreQuorum(state, leading)) return;
+  if (!hasHibernatingQuorum(state, leading)) return;
   idle.hibernating = true;
   endLease(leading);
   updateHibernation(state, idle);
@@ -191,7 +191,7 @@ function renewalAt(state: LogState): Micros {
 }
 
 /** Whether the leader and its hibernating peers form a quorum. */
-function sleepersAreQuorum(state: LogState, { peers, idle }: LeaderState): boolean {
+function hasHibernatingQuorum(state: LogState, { peers, idle }: LeaderState): boolean {
   return state.isQuorum((id) => idle.hibernatingPeers.has(peers.get(id)!));
 }
 
@@ -305,8 +305,8 @@ export function wakeForMessage(state: LogState, from: AgentId, message: LogMessa
     if (role.kind === "leader" && asksForVotes(message.kind)) remindOfLeader(state, role, from);
   } else if (role.kind === "leader") wakeLeaderForMessage(state, role, from, message);
   else {
-    const rouser = followerWakeReason(state, from, message);
-    if (rouser !== undefined) wakeUp(state, rouser);
+    const reason = followerWakeReason(state, from, message);
+    if (reason !== undefined) wakeUp(state, reason);
   }
 }
 
@@ -429,7 +429,7 @@ export function watchedLinkChanged(state: LogState, id: AgentId, up: boolean): v
   idle.hibernatingPeers.delete(peer);
   // From now on the peer must answer again.
   if (!idle.hibernating) role.awakeSince = state.now.monotonic;
-  if (idle.hibernating && !sleepersAreQuorum(state, role)) wakeUp(state, "other");
+  if (idle.hibernating && !hasHibernatingQuorum(state, role)) wakeUp(state, "other");
   else updateHibernation(state, idle);
 }
 

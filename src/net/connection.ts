@@ -36,9 +36,9 @@ export interface ConnectionHandler {
 }
 
 /** We can't see pings while reading is paused, or while they wait behind much data. Then we send a pong at this interval. */
-const assuranceMs = limits.clientSilenceMsMax / 3;
+const pongIntervalMs = limits.clientSilenceMsMax / 3;
 /** How long the other side has to read our last frame before we close the socket. */
-const farewellMs = 1000;
+const lingerMs = 1000;
 /** The kernel probes a socket that was idle for this long. Agents don't ping clients, and a machine that vanishes closes nothing. */
 export const tcpKeepAliveMs = 60_000;
 /** Pieces up to this are copied together; larger ones go out beside them, all in one `writev`. */
@@ -60,7 +60,7 @@ export class Connection {
   #closed = false;
   #isGreeted = false;
   /** The chunk that is being read held a ping. */
-  #wasAsked = false;
+  #wasPinged = false;
   #urgent: Uint8Array[] = [];
   #heardAtMs = performance.now();
   #wroteAtMs = this.#heardAtMs;
@@ -70,7 +70,7 @@ export class Connection {
   #pongMs = 0;
   #isOverdue = false;
   #keepAlive: NodeJS.Timeout | undefined;
-  #assurance: NodeJS.Timeout | undefined;
+  #pongTimer: NodeJS.Timeout | undefined;
   /** The timeout of `expectData`. */
   #awaited: NodeJS.Timeout | undefined;
   /** Over TLS, the kernel has the bytes only some time after they were written. */
@@ -144,13 +144,13 @@ export class Connection {
   pause(): void {
     if (this.#closed) return;
     this.#socket.pause();
-    this.#assurance ??= setInterval(() => this.#assure(), assuranceMs);
+    this.#pongTimer ??= setInterval(() => this.#sendPong(), pongIntervalMs);
   }
 
   resume(): void {
     if (this.#closed) return;
-    clearInterval(this.#assurance);
-    this.#assurance = undefined;
+    clearInterval(this.#pongTimer);
+    this.#pongTimer = undefined;
     this.#socket.resume();
   }
 
@@ -210,7 +210,7 @@ export class Connection {
   end(parts: readonly Uint8Array[], reason: string): void {
     if (this.#closed) return;
     this.#socket.end(Buffer.concat(parts));
-    const timer = setTimeout(() => this.#socket.destroy(), farewellMs).unref();
+    const timer = setTimeout(() => this.#socket.destroy(), lingerMs).unref();
     this.#socket.once("close", () => clearTimeout(timer));
     this.close(reason);
   }
@@ -220,7 +220,7 @@ export class Connection {
     if (this.#closed) return;
     this.#closed = true;
     clearTimeout(this.#keepAlive);
-    clearInterval(this.#assurance);
+    clearInterval(this.#pongTimer);
     clearTimeout(this.#awaited);
     this.#urgent = [];
     // After `end`, let the socket send its last bytes first.
@@ -253,8 +253,8 @@ export class Connection {
       // Use a plain array: views of a Buffer are Buffers, which are slower and whose `slice` does not copy.
       const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
       this.#reader.push(plain, this.#take);
-      if (this.#wasAsked || this.#isOnlyListening(bytes)) this.#assure();
-      this.#wasAsked = false;
+      if (this.#wasPinged || this.#isOnlyListening(bytes)) this.#sendPong();
+      this.#wasPinged = false;
     } catch (error) {
       // An invalid name (`QuorateError`) is malformed too. Any other error is our bug, not the other side's.
       if (!(error instanceof MalformedError || error instanceof QuorateError)) throw error;
@@ -264,18 +264,20 @@ export class Connection {
 
   #arrived(frame: Frame): boolean {
     // A side that has not said hello may not ping, and one that sends a thousand pings without reading gets one answer.
-    if (frame.kind === "ping" && this.#isGreeted) this.#wasAsked = true;
+    if (frame.kind === "ping" && this.#isGreeted) this.#wasPinged = true;
     else if (frame.kind !== "pong") this.#handler.frame(frame);
     return !this.#closed;
   }
 
   /** Whether data arrives, and we have written nothing for a while. A pong is not data: the two sides would never rest. */
   #isOnlyListening({ length }: Buffer): boolean {
-    return this.#heardAtMs - this.#wroteAtMs >= assuranceMs && length > pongFrame.length && this.#isGreeted;
+    return (
+      this.#heardAtMs - this.#wroteAtMs >= pongIntervalMs && length > pongFrame.length && this.#isGreeted
+    );
   }
 
   /** Sends a pong, unless unsent data will prove that we are alive. */
-  #assure(): void {
+  #sendPong(): void {
     if (this.#urgent.length === 0 && this.#socket.writableLength === 0) this.sendAtOnce([pongFrame]);
   }
 

@@ -77,7 +77,7 @@ export function dial(options: DialOptions): Connection {
   timer.unref();
   const greet = (): void => connection.sendAtOnce(encodeFrame("hello", "", encodeHello(withVersions)).parts);
   socket.prependListener("error", (error: NodeJS.ErrnoException) => {
-    const why = explained(to, socket, error);
+    const why = explainSocketError(to, socket, error);
     if (why !== undefined) fail(why);
   });
   if (typeof to !== "string" && !(socket instanceof TLSSocket)) keepWithinReach(socket, to, fail);
@@ -87,7 +87,7 @@ export function dial(options: DialOptions): Connection {
 }
 
 /** Explains a permission or TLS error; undefined for an ordinary connection failure. */
-function explained(
+function explainSocketError(
   to: string | HostPort,
   socket: Socket,
   error: NodeJS.ErrnoException,
@@ -99,7 +99,7 @@ function explained(
   }
   // The socket belongs to another user's agent.
   if (typeof to === "string") return isDenial(error) ? denied(to, error) : undefined;
-  return socket instanceof TLSSocket ? withoutTrust(target(to), error) : undefined;
+  return socket instanceof TLSSocket ? explainTlsError(target(to), error) : undefined;
 }
 
 /** Without keys we dial only this machine. Any name may resolve to a remote address, so we check the lookup too. */
@@ -144,7 +144,7 @@ function socketTo(to: string | HostPort, credentials: Credentials | undefined): 
 }
 
 /** Explains a failed TLS handshake or a rejected certificate; undefined for a plain network error. */
-function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError | undefined {
+function explainTlsError(where: string, error: NodeJS.ErrnoException): QuorateError | undefined {
   const isOfNetwork = error.syscall !== undefined || error.code?.startsWith("ERR_SOCKET") === true;
   // Node reports an `AggregateError` if all addresses of a host name fail.
   if (isOfNetwork || error instanceof AggregateError) return undefined;

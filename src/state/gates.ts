@@ -193,10 +193,10 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
   }
   const run = { name, hash, claim, ttlMs, row };
   if (rule !== undefined && "policy" in rule) return startCertified(table, fields, context, run, rule);
-  return start(table, fields, context, { ...run, rule, named: counting(policy, rule) });
+  return start(table, fields, context, { ...run, rule, named: ownIfStricter(policy, rule) });
 }
 
-function counting(own: Approvers | undefined, rule: Approvers | undefined): Approvers | undefined {
+function ownIfStricter(own: Approvers | undefined, rule: Approvers | undefined): Approvers | undefined {
   return rule === undefined || (own !== undefined && needsMore(own, rule)) ? own : undefined;
 }
 
@@ -208,7 +208,7 @@ interface Attempt {
   /** Open, if there is one. It has another hash if the caller corrects the arguments. */
   readonly row: GateRow | undefined;
   readonly rule: ApprovalRule | undefined;
-  /** The caller's own approvers, unless a rule asks for more. */
+  /** The caller's own approvers, if there is no rule or they are stricter than it. */
   readonly named: Approvers | undefined;
 }
 
@@ -393,7 +393,7 @@ function changeHeld(
 function approve(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const hash = fields.name("hash");
-  const row = askingSender(table, name, context);
+  const row = gateToApprove(table, name, context);
   const isAsker = context.version >= 2 && context.proposer === (row?.approvals.asker?.name ?? row?.by);
   if (row === undefined || isAsker) return { kind: "notAsked" } satisfies ApproveAnswer;
   const { approvals } = row;
@@ -419,7 +419,7 @@ function refuse(table: Table, fields: Fields, context: TableContext): Json {
   const reason = fields.value("reason");
   if (typeof reason !== "string" || reason.length > limits.rejectionCharactersMax)
     throw new MalformedError(`a reason is a text of up to ${limits.rejectionCharactersMax} characters`);
-  const row = askingSender(table, name, context);
+  const row = gateToApprove(table, name, context);
   if (row === undefined || (fields.value("hash") ?? row.hash) !== row.hash) return false;
   const approvals = { ...row.approvals, refused: { by: context.proposer, reason } };
   store(table, name, { ...row, approvals }, context);
@@ -427,7 +427,7 @@ function refuse(table: Table, fields: Fields, context: TableContext): Json {
 }
 
 /** The gate, if the sender of this command may approve or refuse it now. */
-function askingSender(
+function gateToApprove(
   table: Table,
   name: string,
   context: TableContext,

@@ -51,7 +51,7 @@ export class FleetClient {
         if (answer.kind !== "lost" && answer.kind !== "closed") unansweredCount -= 1;
         if (answer.kind === kind) attempt.succeed(answer as AnswerOf<Kind>);
         // Retry at once, so that changes keep their order. The gateway backs off.
-        else if (answer.kind === "lost" && isHarmlessTwice(request)) attempt.start();
+        else if (answer.kind === "lost" && isIdempotent(request)) attempt.start();
         else attempt.fail(error ?? errorFor(answer));
       });
     }, wait);
@@ -83,8 +83,7 @@ export class FleetClient {
   }
 }
 
-/** Every request is idempotent except `add`. */
-function isHarmlessTwice(request: FleetRequest): boolean {
+function isIdempotent(request: FleetRequest): boolean {
   return request.kind !== "change" || request.change.kind !== "add";
 }
 

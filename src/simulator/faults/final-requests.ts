@@ -23,11 +23,11 @@ export class FinalRequests {
   }
 
   /** What the healthy members have not done yet, as text. Asks for it again if needed. */
-  missing(well: readonly SimulatedAgent[], { voters }: Members): string | undefined {
-    const waiting = well.filter((agent) => !this.#hasSnapshot(agent));
+  missing(healthy: readonly SimulatedAgent[], { voters }: Members): string | undefined {
+    const waiting = healthy.filter((agent) => !this.#hasSnapshot(agent));
     if (waiting.length > 0) return `${waiting.map(({ name }) => name).join(", ")} took no snapshot`;
     const leader = leaderOf(this.#agents);
-    this.#successor ??= well.find((agent) => agent !== leader && voters.includes(agent.name));
+    this.#successor ??= healthy.find((agent) => agent !== leader && voters.includes(agent.name));
     // There may be no other voter.
     if (this.#successor === undefined) return undefined;
     this.#hasLed ||= leader === this.#successor;

@@ -29,11 +29,11 @@ export class LeaseWatch {
       if (!holdsLease(leader, 0)) continue;
       if (termOf(leader) < newest) throw notExclusive(leader, `term ${newest} has a leader`);
       this.#checkPledges(leader);
-      const boundMicros = this.#boundMicros(leader);
-      if (boundMicros === never || !holdsLease(leader, boundMicros + roundingMicros)) continue;
+      const pledgedMicros = this.#pledgedMicros(leader);
+      if (pledgedMicros === never || !holdsLease(leader, pledgedMicros + roundingMicros)) continue;
       throw notExclusive(
         leader,
-        `still will when, in ${boundMicros} µs, enough voters may elect another one`,
+        `still will when, in ${pledgedMicros} µs, enough voters may elect another one`,
       );
     }
   }
@@ -41,24 +41,24 @@ export class LeaseWatch {
   /** No voter that the lease counts on may be free to vote before the lease ends, even if the others would suffice. */
   #checkPledges(leader: SimulatedAgent): void {
     for (const id of this.#stage.names) {
-      const boundMicros = this.#boundMicrosOf(id, leader);
-      if (boundMicros === never) continue;
-      if (leader.core?.countsOn(id, leader.clock.after(boundMicros + roundingMicros)) !== true) continue;
+      const pledgedMicros = this.#pledgedMicrosOf(id, leader);
+      if (pledgedMicros === never) continue;
+      if (leader.core?.countsOn(id, leader.clock.after(pledgedMicros + roundingMicros)) !== true) continue;
       throw notExclusive(
         leader,
-        `still counts on ${id} when, in ${boundMicros} µs, that may vote for another one`,
+        `still counts on ${id} when, in ${pledgedMicros} µs, that may vote for another one`,
       );
     }
   }
 
   /** Minimum time for which a quorum of the leader's voters votes for no other candidate. */
-  #boundMicros(leader: SimulatedAgent): number {
+  #pledgedMicros(leader: SimulatedAgent): number {
     const { members } = present(leader.core, "a leader has a core").status();
     // The function is meant for indexes, but times have the same order.
-    return jointCommittedIndex(members, (id) => this.#boundMicrosOf(id, leader) as LogIndex);
+    return jointCommittedIndex(members, (id) => this.#pledgedMicrosOf(id, leader) as LogIndex);
   }
 
-  #boundMicrosOf(id: AgentId, leader: SimulatedAgent): number {
+  #pledgedMicrosOf(id: AgentId, leader: SimulatedAgent): number {
     const voter = this.#stage.agents[this.#stage.names.indexOf(id)];
     // Agents that are down or have just started don't vote. We check them again later.
     if (voter === leader || voter?.condition !== "running" || voter.core === undefined) return never;
