@@ -226,7 +226,7 @@ export function keepsKeys(before: Members, after: Members): boolean {
     .every((id) => equalBytes(before.keys.get(id) ?? emptyBytes, after.keys.get(id) ?? emptyBytes));
 }
 
-/** Same members in the same roles, in any order. */
+/** Same members with the same roles, addresses and keys, in any order. */
 export function isSameMembers(left: Members, right: Members): boolean {
   return (
     areSameNames(left.voters, right.voters) &&

@@ -226,7 +226,10 @@ export class Log {
     return index > this.#last ? undefined : this.#heldAt(index)?.run;
   }
 
-  /** Bytes appended up to the end of the run that holds `index`. If that is not in memory: up to the next point, or run that is. */
+  /**
+   * Bytes appended up to the end of the run that holds `index`. For a run that is no longer in memory, an upper bound: the bytes
+   * before the next point or the oldest run in memory.
+   */
   bytesThrough(index: LogIndex): number {
     const held = this.#heldAt(index);
     if (held !== undefined) return held.end;

@@ -23,11 +23,11 @@ export function validateArgument(
   name: string,
   argument: unknown,
 ): unknown {
-  // `checkMachine` has checked that it is one.
   const schema = schemas !== undefined && Object.hasOwn(schemas, name) ? schemas[name] : undefined;
   if (schema === undefined) return argument;
   let result: unknown;
   try {
+    // `checkMachine` has checked that it is a Standard Schema.
     result = (schema as StandardSchema)["~standard"].validate(argument);
   } catch (cause) {
     throw badOption(

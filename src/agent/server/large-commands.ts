@@ -6,7 +6,7 @@
 import { entrySequence, entrySession } from "../../core/entry.ts";
 import { limits } from "../../core/limits.ts";
 
-/** More than a single client sends, so that one never waits. */
+/** Above what a client may have in flight, so that a lone client never waits. */
 const bytesMax = 2 * limits.inFlightBytesMax;
 const largeBytesMin = 16 * 1024;
 /** A connection may have one command of this size in flight without waiting: all its other calls would wait, too. */
