@@ -95,6 +95,11 @@ export class AgentSearch {
     return this.#current?.report;
   }
 
+  /** Whether it is connecting to the leader, to leave the agent in use. */
+  get isMovingToLeader(): boolean {
+    return this.#candidate !== undefined && this.#candidate.target === this.#leaderTarget;
+  }
+
   /** Why there is no agent, or why the one in use does not answer. */
   get problem(): QuorateError | undefined {
     const current = this.#current;

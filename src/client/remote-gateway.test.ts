@@ -237,6 +237,18 @@ describe("questions", () => {
     expect(got).toHaveLength(1);
   });
 
+  test("no order goes to a follower that the client is about to leave", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 1);
+    const { gateway } = client({ agents: [agents[0]!.address] });
+    await new Promise((done) => void gateway.refreshStatus(done));
+    expect(gateway.agent).toBe("agent_1");
+    const got: unknown[] = [];
+    gateway.order({ kind: "transfer", to: undefined }, (result) => got.push(result));
+    await until(() => got.length + groups[0]!.orders.length > 0, "it is refused or sent");
+    expect(got).toEqual([{ kind: "notLeader", leader: "agent_2" }]);
+  });
+
   test("are retried at the next agent if theirs is lost", async () => {
     const { agents, groups } = await fakeCluster(2);
     const { gateway, log } = client({ agents: agents.map(({ address }) => address) });
