@@ -6,6 +6,7 @@ import { gateFace } from "../faces/gates/gate-face.ts";
 import { NothingDone } from "../faces/gates/gate-hold.ts";
 import { gates } from "../faces/state-kinds.ts";
 import { SmallWorld } from "../faces/test-world.ts";
+import { deniedError } from "../net/gateway.ts";
 import { gateParts, TableMachine } from "../state/index.ts";
 import { once } from "./index.ts";
 
@@ -100,6 +101,19 @@ test("the options of a tool of @openai/agents show the model a refusal, and no o
   expect(await answer()).toBe("An error occurred while running the tool. Please try again.");
   expect(await answer()).toContain("ask the user to check");
   expect(once({ ...tool, errorFunction: null }, options).errorFunction).toBeNull();
+});
+
+test("with @openai/agents, the model hears why Quorate can't run the tool, but not the tool's own errors", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const tool = { parameters: {}, execute: async () => Promise.reject(deniedError("secret")) };
+  const pay = once<typeof tool & { errorFunction?: (context: null, error: unknown) => string }>(tool, {
+    key: () => "pay",
+    gates: group.state.gates,
+  });
+  const answer = async () => pay.execute().catch((error: unknown) => pay.errorFunction?.(null, error));
+  expect(await answer()).not.toContain("secret");
+  await group.close();
+  expect(await answer()).toMatch(/closed.* Tell the user: /);
 });
 
 test("with @openai/agents, a tool whose result can't be kept is not said to have failed", async () => {

@@ -4,7 +4,7 @@ import { badOption, isPlain, isRecord, shown } from "../core/arguments.ts";
 import { assert } from "../core/assert.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
-import { afterRun, guarded, NotRun } from "./adapters.ts";
+import { afterRun, beforeRun, guarded, NotRun } from "./adapters.ts";
 
 /** Options of `once`. `Input`: what the model gives the tool. */
 export interface OnceOptions<Input> {
@@ -33,9 +33,19 @@ export function once<Tool extends object, Input = any>(tool: Tool, options: Once
       "For example: once(tool, { key: ({ order }) => `refund:${order}` })",
     );
   return guarded(tool, async (input, signal, act) => {
-    if (options.gates !== undefined) return runOnce(options.gates, input as Input, act, options, signal);
-    await using agents = await connect();
-    return await runOnce(agents.group().state.gates, input as Input, act, options, signal);
+    let hasBegun = false;
+    const begin = (): Promise<unknown> => {
+      hasBegun = true;
+      return act();
+    };
+    try {
+      await using agents = options.gates === undefined ? await connect() : undefined;
+      const gates = options.gates ?? agents!.group().state.gates;
+      return await runOnce(gates, input as Input, begin, options, signal);
+    } catch (error) {
+      if (!hasBegun && error instanceof Error) beforeRun.add(error);
+      throw error;
+    }
   });
 }
 
