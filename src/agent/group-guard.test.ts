@@ -15,7 +15,7 @@ import { accessMachine } from "../state/grants.ts";
 import { callBytes, decodeAnswer } from "../state/index.ts";
 import { ifAllowed } from "./answers.ts";
 import { ClientGuard } from "./client-guard.ts";
-import { whyRequestDenied } from "./group-guard.ts";
+import { whyRequestDenied, whySessionDenied } from "./group-guard.ts";
 import { GroupHub } from "./group-hub.ts";
 import { LocalGateway } from "./local-gateway.ts";
 
@@ -100,9 +100,10 @@ test("S37: an admin may repeat a command of another client's session, but send n
 });
 
 test("a client without a role gets no session", async () => {
-  const { proposed, heard, send } = setUp("none");
+  const { hub, proposed, heard, send } = setUp("none");
   await send(["openSession", 5, 0]);
   expect([proposed, heard]).toEqual([[], ["5 rejected"]]);
+  expect(whySessionDenied(hub.access, "certificate eve")).toMatch(/eve has the role none\.$/);
 });
 
 test("S39: another group's token can't wait for the log of a group that is under repair", () => {

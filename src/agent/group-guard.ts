@@ -4,7 +4,15 @@ import type { Refusal } from "../core/boundary.ts";
 import { encodeCommand, entryKind, entrySequence, entrySession } from "../core/entry.ts";
 import { encodeText } from "../core/text.ts";
 import { type Questions, requests } from "../net/requests.ts";
-import { type Access, type ClientId, clientIds, firstRights, whyDenied } from "../state/access.ts";
+import {
+  type Access,
+  type ClientId,
+  clientIds,
+  deniedStart,
+  firstRights,
+  whyDenied,
+} from "../state/access.ts";
+import { localClients } from "../state/grants.ts";
 import { encodeAnswer } from "../state/index.ts";
 
 /** Requests about a group, except for its status, which every client may see. */
@@ -63,7 +71,11 @@ export function foreignSession(
 
 /** Why the client gets no session: without a role it could not use one, and its sessions might evict those of others. */
 export function whySessionDenied(access: Access | undefined, client: ClientId): string | undefined {
-  return access && whyDenied(access.rightsOf(client), { role: "read", names: [] });
+  const rights = access?.rightsOf(client);
+  // Name no role that would do: we don't know yet which command follows.
+  return rights?.role === "none"
+    ? `${deniedStart}${rights.name ?? localClients} has the role none.`
+    : undefined;
 }
 
 /** The key that routes an answer to its sender. Nonces are negated, so that they never collide with a session. */
