@@ -132,7 +132,7 @@ describe("at the port of an agent with keys", { timeout: 60_000 }, () => {
       ),
     );
     const reasons = [
-      /talks only to those that have keys/,
+      /talks only to those that have keys.*--keys/,
       /not trusted/,
       /CERT_HAS_EXPIRED, and its clock says \d{4}-/,
     ];

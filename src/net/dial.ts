@@ -20,7 +20,7 @@ import {
 import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
 import { throughShortPath } from "../files/socket-path.ts";
 import { lookUp } from "./name-lookup.ts";
-import { dialledName, distrust, partyAt, type Credentials } from "./tls/credentials.ts";
+import { dialledName, distrust, onlyWithKeys, partyAt, type Credentials } from "./tls/credentials.ts";
 import { deniedStart } from "../state/access.ts";
 import { deniedError } from "./gateway.ts";
 
@@ -176,6 +176,8 @@ function explainTlsError(where: string, error: NodeJS.ErrnoException): QuorateEr
 const refusalHints: Readonly<Record<string, string>> = {
   NO_QUORUM: "Try again when a majority of the agents runs.",
   NOT_READY: "Try again in a moment.",
+  [onlyWithKeys]:
+    "Give keys of the same authority with --keys; `quorate keys` makes them. With a token, give its authority.crt.",
   OVERLOADED: "Close connections that you no longer need, or use another agent.",
 };
 
@@ -188,7 +190,7 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
     throw notDone(
       code,
       `The agent at ${target(to)} refuses: ${message}`,
-      refusalHints[code] ??
+      refusalHints[message === onlyWithKeys ? message : code] ??
         "Both sides have to belong to the same cluster, have keys of the same authority that have not ended, or none, and run versions that know each other.",
     );
   }

@@ -155,7 +155,7 @@ export function deniedError(why: string): QuorateError {
   return notDone(
     "DENIED",
     why,
-    "Set QUORATE_ACCESS_TOKEN or use other keys, or ask an admin: `quorate access` changes roles.",
+    "Set QUORATE_ACCESS_TOKEN, use other keys at an agent's address, or ask an admin: `quorate access` changes roles.",
   );
 }
 

@@ -46,6 +46,9 @@ interface LoadedKeys {
 /** The host name that agents and clients ask for when they dial an agent. */
 export const dialledName = "quorate";
 
+/** Why an agent with keys refuses a connection without TLS. */
+export const onlyWithKeys = "it talks only to those that have keys, over TLS";
+
 /** What the keys of an agent are called in its data folder. */
 export const credentialsFileName = "keys.pem";
 

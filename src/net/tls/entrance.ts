@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { limits } from "../../core/limits.ts";
 import type { BrowserCertificate } from "./browser-certificate.ts";
-import { dialledName, distrust, partyAt, type Credentials, type Party } from "./credentials.ts";
+import { dialledName, distrust, onlyWithKeys, partyAt, type Credentials, type Party } from "./credentials.ts";
 
 /** Who dialled, as far as that is known before the first frame. */
 export interface Visitor {
@@ -68,7 +68,7 @@ export class Entrance {
       if (beginning === null) return;
       socket.unshift(beginning);
       if (isHandshake(beginning)) this.#server.emit("connection", socket);
-      else this.#enter(socket, { where, objection: "it talks only to those that have keys, over TLS" });
+      else this.#enter(socket, { where, objection: onlyWithKeys });
     });
   }
 
