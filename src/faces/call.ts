@@ -7,7 +7,7 @@ import { deniedError, takesPart, type Gateway } from "../net/gateway.ts";
 import { deniedStart } from "../state/access.ts";
 import { noSuchCall } from "../state/calls.ts";
 import { gatesAreFull } from "../state/gates.ts";
-import { accessMachine, grantsAreFull } from "../state/grants.ts";
+import { accessMachine, grantsAreFull, noOwnRole } from "../state/grants.ts";
 import { motionsAreFull } from "../state/motions.ts";
 import { queuesAreFull } from "../state/queues.ts";
 import { statementsAreFull } from "../state/statements.ts";
@@ -144,7 +144,7 @@ export function hasUnknownOutcome(error: unknown): error is QuorateError {
   return error instanceof QuorateError && error.outcome === "unknown";
 }
 
-/** The remedy for each full table, by its refusal. The words of a refusal are part of the state's rules, so they can't grow. */
+/** The remedy for a refusal, by its last words. The words of a refusal are part of the state's rules, so they can't grow. */
 const remedies = new Map([
   [
     gatesAreFull,
@@ -156,15 +156,17 @@ const remedies = new Map([
     "All queues share the limit: see `quorate queue`. Start workers, or delete dead letters: `quorate queue remove`, or queues.remove for many.",
   ],
   [grantsAreFull, "A revoked name still counts. Use a name that `quorate access` lists."],
+  [noOwnRole, "A browser can't use the role of @others. Ask an admin to run `quorate login` for this name."],
   [statementsAreFull, "Statements can't be deleted. Store further ones in another group."],
 ]);
 
 /** The state machine rejected the command by throwing. Every member did the same, and the state did not change. */
 export function rejectedError(message: string): QuorateError {
   if (message.startsWith(deniedStart)) return deniedError(message);
+  const [, remedy] = [...remedies].find(([refusal]) => message.endsWith(refusal)) ?? [];
   return new QuorateError("REJECTED", message === "" ? "The state machine refused the command." : message, {
     outcome: "notDone",
-    hint: remedies.get(message) ?? "The message is the state machine's own; the state is as it was before.",
+    hint: remedy ?? "The message is the state machine's own; the state is as it was before.",
   });
 }
 

@@ -39,6 +39,12 @@ test.each<[string, TableMachineParts, string, Readonly<Record<string, Json>>]>([
   expect(withRowCount(limits.statementRowsMax, call)).toContain(remedy);
 });
 
+test("a login that is refused for a name without its own role has a remedy", () => {
+  const table = new TestTable(grantParts({} as never));
+  expect(() => table.call("ann", "invite", { name: "ann" })).toThrow(/^ann has no role of its own$/);
+  expect(rejectedError("ann has no role of its own").hint).toContain("quorate login");
+});
+
 test("a list of queues looks at those that are due before it reads the next page", async () => {
   const small = new SmallWorld({ queues: new TableMachine(queueParts) });
   const queues = queueFace(small.join("ann").client, "queues");

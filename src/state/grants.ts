@@ -62,8 +62,7 @@ export function grantParts(state: GrantContext): TableMachineParts {
       invite: (table, fields, context) => {
         const name = fields.name("name");
         const { role = "none" } = table.get<Grant>(grantKey(name)) ?? {};
-        if (role === "none" || name.startsWith("@"))
-          throw new MalformedError(`${name} has no role of its own`);
+        if (role === "none" || name.startsWith("@")) throw new MalformedError(`${name} ${noOwnRole}`);
         invite(table, name, fields, context);
         return null;
       },
@@ -102,6 +101,7 @@ export function grantParts(state: GrantContext): TableMachineParts {
 }
 
 export const grantsAreFull: string = `there are ${limits.grantRowsMax} grants and tokens already`;
+export const noOwnRole = "has no role of its own";
 
 /**
  * Sets a name's role, and returns the previous grant. The name's token and browsers stay, unless there is a new token or the
