@@ -158,7 +158,7 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
         url: `http://${agent.address}`,
       });
     });
-    expect((await place.run(["status", "--data", "old"])).stderr).toContain("start its own program");
+    expect((await place.run(["status", "--data", "old"])).stderr).toMatch(/start its own program.*--data/);
   });
 
   test("`watch` fails if the group has no map", async () => {
