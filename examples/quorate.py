@@ -17,6 +17,7 @@ from urllib.parse import quote, urlencode, urlsplit
 
 DAY = 86400.0
 OUTAGES = ("CANNOT_CONNECT", "CLOSED", "NO_QUORUM", "TIMEOUT")
+KEYS_HINT = "Give `keys`: a file of `quorate keys --client`, or with a token the agents' authority.crt."
 
 
 class QuorateError(Exception):
@@ -50,7 +51,10 @@ class Quorate:
         self._proof = {"Authorization": f"Bearer {token}"} if token else {}
         self._tls = ssl.create_default_context(cafile=keys) if keys else None
         if self._tls and not token:
-            self._tls.load_cert_chain(keys)
+            try:
+                self._tls.load_cert_chain(keys)
+            except ssl.SSLError as error:
+                raise QuorateError("BAD_OPTION", f"{keys} has no usable private key.", KEYS_HINT, "notDone") from error
         # A token or a certificate has a name of its own.
         name = name or ("" if token or keys else "python")
         self._common = {key: value for key, value in (("group", group), ("as", name)) if value}
@@ -215,7 +219,8 @@ class Quorate:
                 unknown = {"outcome": "unknown"} if answer["outcome"] == "unknown" else unknown
             except (OSError, HTTPException, json.JSONDecodeError) as error:
                 if problem["code"] == "CANNOT_CONNECT":
-                    problem = {**problem, "detail": f"{agent} does not answer: {error!r}."}
+                    advice = KEYS_HINT if isinstance(error, ssl.SSLCertVerificationError) else problem["hint"]
+                    problem = {**problem, "detail": f"{agent} does not answer: {error!r}.", "hint": advice}
                 unknown = {"outcome": "unknown"} if sent else unknown
             finally:
                 connection.close()

@@ -180,9 +180,17 @@ test("errors say what happened, in any working folder", async () => {
     "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
     "try: q.once('bytes', 1, lambda _: b'paid')",
     "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
+    "import quorate, ssl",
+    "ssl.SSLContext.load_verify_locations = lambda *_: None",
+    "try: Quorate(keys=quorate.__file__)",
+    "except QuorateError as error: print(error.code)",
+    "def distrust(_): raise ssl.SSLCertVerificationError()",
+    "quorate._Connection.connect = distrust",
+    "try: q.get('k')",
+    "except QuorateError as error: print('keys' in error.hint)",
   );
   expect(await outputOf(program)).toBe(
-    "NOT_FOUND\nBAD_VALUE unknown 1234567890123456789\nBAD_VALUE unknown b'paid'",
+    "NOT_FOUND\nBAD_VALUE unknown 1234567890123456789\nBAD_VALUE unknown b'paid'\nBAD_OPTION\nTrue",
   );
 });
 
