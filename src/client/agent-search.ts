@@ -6,7 +6,7 @@
  * watch the status of another agent meanwhile, and move once that has a later term, or the link has timed out.
  */
 import { notDone, QuorateError } from "../core/errors.ts";
-import type { GroupName } from "../core/ids.ts";
+import type { AgentId, GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { problemOf } from "../net/contradiction.ts";
@@ -95,9 +95,10 @@ export class AgentSearch {
     return this.#current?.report;
   }
 
-  /** Whether it is connecting to the leader, to leave the agent in use. */
-  get isMovingToLeader(): boolean {
-    return this.#candidate !== undefined && this.#candidate.target === this.#leaderTarget;
+  /** The leader, while we are connecting to it to leave the agent in use. */
+  get nextLeader(): AgentId | undefined {
+    const isMoving = this.#candidate !== undefined && this.#candidate.target === this.#leaderTarget;
+    return isMoving ? (this.report?.status?.leader as AgentId) : undefined;
   }
 
   /** Why there is no agent, or why the one in use does not answer. */

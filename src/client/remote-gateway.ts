@@ -5,7 +5,7 @@
 import type { Refusal } from "../core/boundary.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
-import type { AgentId, GroupName } from "../core/ids.ts";
+import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
 import type { Order } from "../driver/orders.ts";
@@ -123,10 +123,10 @@ export class RemoteGateway extends AskingGateway {
 
   /** Only the leader can carry out an order. A pinned client connects to it just for that. */
   override order(order: Order, done: (result: OrderOutcome) => void): Cancel {
-    if (this.#search.isMovingToLeader) {
+    const { nextLeader } = this.#search;
+    if (nextLeader !== undefined) {
       // Answer for the follower. The move could lose its refusal, and the order would count as begun.
-      const leader = this.#search.report!.status!.leader as AgentId;
-      const immediate = setImmediate(() => done({ kind: "notLeader", leader }));
+      const immediate = setImmediate(() => done({ kind: "notLeader", leader: nextLeader }));
       return () => clearImmediate(immediate);
     }
     let there: ClientPool | undefined;
