@@ -23,6 +23,8 @@ const silenceMicros = microsFromMs(limits.transferSilenceMsMax);
 /** The sender must hear from us before it gives up. Our last request may be `answerMicros` older than the last piece. */
 const timeoutMicrosMax = silenceMicros - 2 * answerMicros;
 const pausedMicros = microsFromMs(limits.snapshotPausedMsMax);
+/** A snapshot that has not grown in this time is reported. */
+export const stalledMicros: Micros = microsFromMs(10_000);
 
 export type ArrivalNews =
   | {
@@ -51,6 +53,8 @@ interface Current {
   repeatAt: number;
   /** How long we wait for a piece. It follows the link's speed: on a slow link, duplicates would crowd out new pieces. */
   timeout: number;
+  /** Since when it waits for the disk, with no sync that ended. */
+  stalledAt: number;
   /** The start of this transfer has been reported. */
   isReported: boolean;
 }
@@ -83,6 +87,8 @@ export class SnapshotReceiver {
 
   /** Why this member can't catch up. */
   get failure(): string | undefined {
+    if (this.#now - (this.#current?.stalledAt ?? never) >= stalledMicros)
+      return "the disk hangs in a sync of the one that it needs to catch up";
     if (this.#noRoomFor === undefined || this.#snapshots.isLate(this.#noRoomFor)) return undefined;
     return "its disk has no room for the one that it needs to catch up";
   }
@@ -176,6 +182,7 @@ export class SnapshotReceiver {
     const { arrival, from } = current;
     const isWaiting = arrival.isOpen && !arrival.isBehind && !arrival.isWhole;
     if (!isWaiting) current.heardAt = now;
+    current.stalledAt = isWaiting ? never : Math.min(current.stalledAt, now);
     if (now - current.heardAt >= silenceMicros) {
       this.#abort(current);
       this.#report({ kind: "notReceived", from, snapshot: arrival.snapshot, because: "silence" });
@@ -208,7 +215,10 @@ export class SnapshotReceiver {
   #begin(from: AgentId, snapshot: FiledSnapshot): void {
     const { arrivals, snapshots } = this.#group.host;
     if (arrivals.size >= limits.arrivalsMax) return;
-    const arrival = snapshots.receive(snapshot, () => this.#group.touch());
+    const arrival = snapshots.receive(snapshot, () => {
+      if (this.#current !== undefined) this.#current.stalledAt = never;
+      this.#group.touch();
+    });
     if (arrival === undefined) {
       this.#noRoom(from, snapshot);
       return;
@@ -222,6 +232,7 @@ export class SnapshotReceiver {
       askedAt: this.#now,
       repeatAt: 0,
       timeout: answerMicros,
+      stalledAt: never,
       isReported: false,
     };
     this.#heard(this.#current);

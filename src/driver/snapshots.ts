@@ -15,13 +15,11 @@ import type { SnapshotWriter, TakeResult } from "../journal/snapshot-writer.ts";
 import type { SnapshotFound } from "../journal/snapshots.ts";
 import type { GroupRunner } from "./group.ts";
 import type { LogProtocol, SnapshotTaken } from "./hosted.ts";
-import { SnapshotReceiver } from "./snapshot-receiver.ts";
+import { SnapshotReceiver, stalledMicros } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { transfersAddedIn, type TransferMessage } from "./transfer-messages.ts";
 
 const pausedMicros = microsFromMs(limits.snapshotPausedMsMax);
-/** A snapshot that has not grown in this time is reported. */
-const stalledMicros = microsFromMs(10_000);
 const checkAgainMicros = microsFromMs(limits.transferAnswerMsMax);
 /** An early snapshot is due once the log has this share of the last snapshot's size. */
 const earlyShare = 1 / 4;

@@ -451,6 +451,20 @@ describe("a receiver", () => {
     expect(short(world.said())).toEqual(["stored 10"]);
   });
 
+  it("D30: reports a sync that hangs, until that ends", () => {
+    const held: (() => void)[] = [];
+    const world = receiver({ snapshots: new MemoryDisk({ soon: (task) => held.push(task) }) });
+    world.hear(offered);
+    for (const piece of pieces) world.hear(piece);
+    for (let second = 1; second <= 10; second++) world.advance(second * 1_000_000);
+    expect(world.group.status().snapshotFailure).toBeUndefined();
+    world.advance(12_000_000);
+    expect(world.group.status().snapshotFailure).toContain("hangs");
+    for (const task of held) task();
+    world.settle();
+    expect([world.core.base?.index, world.group.status().snapshotFailure]).toEqual([10, undefined]);
+  });
+
   it("frees its slot when its group is closed, and keeps the pieces", () => {
     const world = receiver();
     world.hear(offered);
