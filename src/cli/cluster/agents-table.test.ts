@@ -84,6 +84,20 @@ describe("the table of agents", () => {
     ]);
   });
 
+  test("a line below says why an agent's snapshots fail", () => {
+    const status = statusOf("b", { snapshotFailure: "no room" });
+    expect(agentsTable([rowOf("b", { status })], plain).at(-1)).toBe(
+      "a snapshot fails at b: no room. See: quorate doctor",
+    );
+  });
+
+  test("a line below says that an agent's disk is full", () => {
+    const status = statusOf("b", { diskFull: true, snapshotFailure: "no room" });
+    expect(agentsTable([rowOf("b", { status })], plain).at(-1)).toBe(
+      "the disk of b is full. See: quorate doctor",
+    );
+  });
+
   test("a line below says how the group decides, unless by Raft with majorities", () => {
     const deciding = (id: string, changes: Partial<GroupStatus>): AgentRow =>
       rowOf(id, { status: statusOf(id, changes) });

@@ -59,11 +59,15 @@ export function agentsTable(rows: readonly AgentRow[], paint: Paint): string[] {
   const priorities = new Set(rows.flatMap(({ status }) => status?.electionPriority ?? []));
   const cells = rows.map((row) => cellsOf(row, committed, priorities.size > 1, paint));
   const notes = rows.filter((row) => row.note !== "").map(({ id, note }) => `${id}: ${note}`);
-  const alarms = rows.flatMap(({ id, status: { contradiction, divergedAt } = {} }) => {
-    if (contradiction !== undefined)
-      return [`${id} has stopped: ${describeContradiction(id, contradiction)}`];
-    return divergedAt === undefined ? [] : [describeDivergence(id, divergedAt)];
-  });
+  const alarms = rows.flatMap(
+    ({ id, status: { contradiction, divergedAt, diskFull, snapshotFailure } = {} }) => {
+      if (contradiction !== undefined)
+        return [`${id} has stopped: ${describeContradiction(id, contradiction)}`];
+      if (divergedAt !== undefined) return [describeDivergence(id, divergedAt)];
+      if (diskFull === true) return [`the disk of ${id} is full`];
+      return snapshotFailure === undefined ? [] : [`a snapshot fails at ${id}: ${snapshotFailure}`];
+    },
+  );
   return [
     ...tableLines(titles, cells, paint),
     ...notes.map((note) => paint("dim", note)),
