@@ -67,10 +67,7 @@ export class GroupBackups {
 
   #read(group: HostedGroup, index: FiledSnapshot["index"]): BackupResult {
     const found = group.readSnapshot(index);
-    if (found.kind !== "found") {
-      group.replaceSnapshot?.(index);
-      return { kind: "failed", why: lostFileStart + found.kind };
-    }
+    if (found.kind !== "found") return { kind: "failed", why: lostFileStart + found.kind };
     const { reader } = found;
     let isOpen = true;
     let isDamaged = false;

@@ -228,9 +228,9 @@ export interface HostedGroup {
    * PBFT members take snapshots only at agreed checkpoints, so `done` waits for the next one: in an idle group, until it closes.
    */
   takeSnapshot(done: (taken: SnapshotTaken) => void): void;
-  /** A snapshot that was taken or received here, while it is still needed here. The caller must close it. */
+  /** A snapshot that was taken or received here, while it is still needed here. The caller must close it. The group replaces one that it can't open. */
   readSnapshot(index: LogIndex): SnapshotFound;
-  /** A reader has found that snapshot missing or damaged, so the group takes a new one. */
+  /** A reader has found a piece of that snapshot damaged, so the group takes a new one. */
   replaceSnapshot?(index: LogIndex): void;
   /** Digest of the state at `applied`. */
   digest(): Uint8Array;

@@ -227,6 +227,27 @@ describe("a sender", () => {
     expect([world.core.base?.index, world.group.status().snapshotFailure]).toEqual([12, undefined]);
   });
 
+  it("D37: reports a file that it can't open only until it can, also in an idle group", () => {
+    const world = sender();
+    const open = world.snapshots.open.bind(world.snapshots);
+    world.snapshots.open = () => {
+      throw new DiskError("EMFILE", "too many open files");
+    };
+    world.transfer(peer, 10);
+    expect(world.group.status().snapshotFailure).toContain("can't read it");
+    world.snapshots.open = open;
+    world.transfer(peer, 10);
+    expect([short(world.said()), world.group.status().snapshotFailure]).toEqual([["offer 10"], undefined]);
+  });
+
+  it("D37: goes on reporting a damaged piece, although the file can be opened", () => {
+    const world = sender();
+    const { index } = world.core.base!;
+    world.group.replaceSnapshot?.(index);
+    world.transfer(peer, index);
+    expect(world.group.status().snapshotFailure).toContain("damaged");
+  });
+
   it("D36: does not take its base for damaged if a peer asks for a snapshot that it never had", () => {
     const world = sender();
     world.hear(ask({ ...offerOf(world), index: logIndex(9) }, 0, 1));

@@ -155,12 +155,9 @@ export class SnapshotSender {
     const open = this.#readers.get(index);
     if (open !== undefined || this.#damaged.has(index)) return open;
     const found = this.#snapshots.read(index);
-    if (found.kind === "found") {
-      this.#readers.set(index, found.reader);
-      return found.reader;
-    }
-    this.#snapshots.noteDamaged(index);
-    return undefined;
+    if (found.kind !== "found") return undefined;
+    this.#readers.set(index, found.reader);
+    return found.reader;
   }
 
   #abort(isOver: (transfer: Transfer) => boolean): void {

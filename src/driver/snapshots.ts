@@ -76,8 +76,8 @@ export class GroupSnapshots {
   #failedIndex: LogIndex | undefined;
   /** Why the last attempt failed. A new base clears it. */
   #lastFailure: string | undefined;
-  /** The base can't be read, so another snapshot is due as soon as an entry after it is applied. */
-  #damaged = false;
+  /** What we can't read of the base. Another snapshot is then due as soon as an entry after it is applied. */
+  #damaged: "header" | "piece" | undefined;
   /** The last snapshot that replaced a damaged one. */
   #replacement: LogIndex | undefined;
   /** A snapshot was taken or received since we last deleted files. */
@@ -210,7 +210,7 @@ export class GroupSnapshots {
       return core.snapshotDue && !(isPaused && applying.applied === this.#failedIndex);
     if (this.#requests.length > 0) return true;
     if (isPaused) return false;
-    if (this.#damaged) return true;
+    if (this.#damaged !== undefined) return true;
     // A snapshot would delay the first answer, and be outdated at once.
     if (applying.isReplaying) return false;
     const { snapshotLogBytes = limits.snapshotLogBytes } = options;
@@ -337,8 +337,8 @@ export class GroupSnapshots {
       this.#takingFailed(taking.index, new Error("this member does not know yet who the members are"));
       return;
     }
-    if (this.#damaged) this.#replacement = snapshot.index;
-    this.#damaged = false;
+    if (this.#damaged !== undefined) this.#replacement = snapshot.index;
+    this.#damaged = undefined;
     this.#group.options.observer.snapshotNews({ kind: "taken", snapshot });
   }
 
@@ -462,8 +462,16 @@ export class GroupSnapshots {
     host.snapshots.keepOnly(name, needed);
   }
 
-  /** A snapshot of this group. */
+  /** A snapshot of this group. An error at opening it may pass, and an idle group takes no other, so each try counts. */
   read(index: LogIndex): SnapshotFound {
+    const found = this.#open(index);
+    if (found.kind !== "found") this.noteDamaged(index, "header");
+    else if (index === this.#base && this.#damaged === "header")
+      this.#damaged = this.#lastFailure = undefined;
+    return found;
+  }
+
+  #open(index: LogIndex): SnapshotFound {
     try {
       return this.#group.host.snapshots.read(this.#group.name, index);
     } catch (error) {
@@ -474,9 +482,9 @@ export class GroupSnapshots {
   }
 
   /** The state in memory is correct, so a new snapshot replaces the damaged one. */
-  noteDamaged(index: LogIndex): void {
-    if (index !== this.#group.core.base?.index || this.#damaged) return;
-    this.#damaged = true;
+  noteDamaged(index: LogIndex, part: "header" | "piece" = "piece"): void {
+    if (index !== this.#group.core.base?.index || this.#damaged === "piece" || this.#damaged === part) return;
+    this.#damaged = part;
     this.#lastFailure = "its file is damaged, or the disk can't read it";
     // The next file would probably fare no better.
     if (index === this.#replacement) this.#pausedUntil = this.#group.host.now.monotonic + pausedMicros;
