@@ -244,7 +244,7 @@ const declared = {
   piecesAskedMax: 4,
   /** Snapshots that an agent takes at the same time, in all its groups: each keeps an old state in memory. The others wait, except with PBFT. */
   takingsMax: 1,
-  /** Snapshots that an agent receives at the same time, in all its groups. Further offers are ignored until they are repeated. */
+  /** Snapshots that an agent receives at the same time, in all its groups. Further offers wait. */
   arrivalsMax: 4,
   /** Shortest time after which an unanswered transfer message is sent again. */
   transferAnswerMsMax: 1000,

@@ -57,6 +57,8 @@ export interface DriverServices {
   readonly snapshots: DriverSnapshots;
   /** Limits how many snapshots are taken at the same time, since each keeps an old state in memory. */
   readonly takings: Slots;
+  /** One for each of the `arrivals`. */
+  readonly arrivalSlots: Slots;
   /** The receivers that have a transfer: at most `arrivalsMax`. */
   readonly arrivals: Set<SnapshotReceiver>;
   soon(task: () => void): void;
@@ -472,6 +474,7 @@ export class Driver {
       network: this.#o.network,
       snapshots: this.#snapshots,
       takings: new Slots(limits.takingsMax),
+      arrivalSlots: new Slots(limits.arrivalsMax),
       arrivals: new Set(),
       soon: (task) => this.#o.scheduler.soon(task),
       schedule: (group) => this.#schedule(group),

@@ -1,7 +1,7 @@
 /**
  * Receives a snapshot for a group: one at a time, in pieces that it requests. Pieces on disk survive a broken link, a change
  * to another sender with the same snapshot, and a restart of either side, so the sender keeps no state. Senders repeat their
- * offers, so an offer that comes at a bad time is ignored.
+ * offers, so an offer that comes at a bad time may be ignored.
  */
 import type { Snapshot } from "../core/boundary.ts";
 import { microsFromMs, never, type AgentId, type LogIndex, type Micros } from "../core/ids.ts";
@@ -69,6 +69,9 @@ export class SnapshotReceiver {
   #pausedUntil = 0;
   /** The snapshot for which it had none. */
   #noRoomFor: LogIndex | undefined;
+  /** The last offer, if it found no slot. Many groups repeat theirs at once, and only a few of each round would begin. */
+  #waiting: { readonly from: AgentId; readonly offer: OfferedSnapshot; readonly at: Micros } | undefined;
+  readonly #touch = (): void => this.#group.touch();
 
   constructor(group: GroupRunner, snapshots: GroupSnapshots) {
     this.#group = group;
@@ -95,7 +98,8 @@ export class SnapshotReceiver {
 
   // ── messages of the sender ──
 
-  offered(from: AgentId, offer: OfferedSnapshot): void {
+  offered(from: AgentId, offer: OfferedSnapshot, at: Micros): void {
+    this.#waiting = undefined;
     // To receive that snapshot again would delete the file that is about to become the base.
     if (this.#snapshots.isHashing) return;
     const { name, core } = this.#group;
@@ -126,7 +130,8 @@ export class SnapshotReceiver {
       this.#abort(current);
     }
     if (this.#now < this.#pausedUntil) this.#sendEnded(from, snapshot, "failed");
-    else this.#begin(from, snapshot);
+    else if (this.#group.host.arrivalSlots.take(this.#touch)) this.#begin(from, snapshot);
+    else this.#waiting = { from, offer, at };
   }
 
   piece(from: AgentId, message: SnapshotPieceMessage): void {
@@ -161,6 +166,10 @@ export class SnapshotReceiver {
 
   /** Requests missing pieces, or finishes a complete snapshot. */
   work(): void {
+    const waiting = this.#waiting;
+    // The sender of an older offer may be gone, and would block a slot.
+    if (waiting !== undefined && this.#now - waiting.at < 2 * answerMicros)
+      this.offered(waiting.from, waiting.offer, waiting.at);
     const current = this.#current;
     if (current === undefined) return;
     const { arrival } = current;
@@ -213,13 +222,13 @@ export class SnapshotReceiver {
   }
 
   #begin(from: AgentId, snapshot: FiledSnapshot): void {
-    const { arrivals, snapshots } = this.#group.host;
-    if (arrivals.size >= limits.arrivalsMax) return;
+    const { arrivals, arrivalSlots, snapshots } = this.#group.host;
     const arrival = snapshots.receive(snapshot, () => {
       if (this.#current !== undefined) this.#current.stalledAt = never;
       this.#group.touch();
     });
     if (arrival === undefined) {
+      arrivalSlots.release();
       this.#noRoom(from, snapshot);
       return;
     }
@@ -326,6 +335,7 @@ export class SnapshotReceiver {
   #drop(): void {
     this.#current = undefined;
     this.#group.host.arrivals.delete(this);
+    this.#group.host.arrivalSlots.release();
   }
 
   #report(news: ArrivalNews): void {

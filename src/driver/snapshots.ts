@@ -119,7 +119,7 @@ export class GroupSnapshots {
   receive(from: AgentId, message: TransferMessage): void {
     switch (message.kind) {
       case "snapshotOffer":
-        this.receiving.offered(from, message.snapshot);
+        this.receiving.offered(from, message.snapshot, this.#group.host.now.monotonic);
         return;
       case "snapshotAsk":
         this.sending.asked(from, message);

@@ -390,6 +390,26 @@ describe("a receiver", () => {
     expect(short(world.said())).toEqual(["ask 10: 0 + 4"]);
   });
 
+  it.each([
+    ["takes up an offer that found no slot once one is free", 0, ["ask 10: 0 + 4"]],
+    ["forgets an offer that found no slot if it is not repeated", 2 * answerMicros, []],
+  ])("D36: %s", (_, waitMicros, asks) => {
+    const world = receiver();
+    const groups = ["one", "two", "three", "four"].map((name) => groupName(name));
+    for (const name of groups) {
+      world.driver.host({ ...new World().host().hosting, name });
+      world.driver.receive(peer, name, offered);
+    }
+    world.settle();
+    world.hear(offered);
+    world.advance(waitMicros);
+    world.said();
+    const { index, contents } = offer;
+    world.driver.receive(peer, groups[2]!, { kind: "snapshotGone", index, contents });
+    world.settle();
+    expect(short(world.said())).toEqual(asks);
+  });
+
   it("D36: on a full disk reports it, deletes the pieces, and refuses offers for a while", () => {
     const disk = new (class extends MemoryDisk {
       isFull = false;
