@@ -1,6 +1,15 @@
 /** Goal: `up` and `keys` create files completely or not at all, even if the power fails. Method: as in `files/durable-file.test.ts`. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { expectWholeOrAsBefore } from "../../../test/support/power-failures.ts";
@@ -72,6 +81,19 @@ test("keys and their authority survive a power failure once they were created", 
     found: (folder) => [hasAuthority(folder), keysIn(path(folder)).map(({ name }) => name)],
   });
 });
+
+test.each(["b.pem", "authority.crt"])(
+  "if the disk refuses %s, the same request works later",
+  async (file) => {
+    const [folder, request] = [temporaryFolder(), { names: ["a", "b", "a"], isAgent: true }];
+    const obstacle = join(folder, `${file}.new`);
+    mkdirSync(obstacle);
+    await expect(makeKeys(folder, request)).rejects.toThrow(obstacle);
+    rmSync(obstacle, { recursive: true });
+    await makeKeys(folder, request);
+    expect(readdirSync(folder).toSorted()).toEqual(["a.pem", "authority.crt", "authority.pem", "b.pem"]);
+  },
+);
 
 test("links to another disk are followed, and never replaced by an empty cluster", async () => {
   const agents = [{ id: agentId("agent_1"), address: "127.0.0.1:7400" }];

@@ -4,7 +4,13 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
-import { makeFolderDurably, refuseExisting, writeFileDurably } from "../../files/durable-file.ts";
+import {
+  makeFolderDurably,
+  refuseExisting,
+  renameDurably,
+  writeFileDurably,
+  writeSynced,
+} from "../../files/durable-file.ts";
 import { Authority } from "../../net/tls/authority.ts";
 import {
   authoritiesIn,
@@ -84,21 +90,22 @@ export async function makeKeys(
   }
   const trusted = [...new Set([authority.certificate, ...others])];
   const publicFile = publicFileIn(folder);
-  const narrowedFiles = [...names.map((name) => pathOf(folder, name)), publicFile].filter((path) =>
-    trustsBeyond(path, trusted),
-  );
+  const keyFiles = names.map((name) => pathOf(folder, name));
+  const narrowedFiles = [...keyFiles, publicFile].filter((path) => trustsBeyond(path, trusted));
   const endsAtMs = days === undefined ? authority.endsAtMs : Date.now() + days * dayMs;
   // While one authority replaces another, the keys in use lie beside the other one.
   const folders = alsoTrusted === undefined ? [folder] : [folder, dirname(alsoTrusted)];
+  // Public: curl and clients with a token verify the agents with it.
+  writeSynced(`${publicFile}.new`, trusted.join(""), 0o644);
   for (const name of names) {
     const given = hostsOf?.(name) ?? [];
     const hosts = given.length > 0 ? given : folders.flatMap((one) => hostsIn(pathOf(one, name)));
     // oxlint-disable-next-line no-await-in-loop -- one file after the other
     const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
-    writeFileDurably(pathOf(folder, name), pem, 0o600);
+    writeSynced(`${pathOf(folder, name)}.new`, pem, 0o600);
   }
-  // Public: curl and clients with a token verify the agents with it.
-  writeFileDurably(publicFile, trusted.join(""), 0o644);
+  // The files get their names last: after a full disk, one finished key would make us refuse the same command.
+  for (const path of new Set([publicFile, ...keyFiles])) renameDurably(`${path}.new`, path);
   return {
     files: names.map((name) => describe(folder, name)),
     newAuthority: isNew ? pathOf(folder, authorityName) : undefined,
