@@ -17,6 +17,7 @@ import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { agentId } from "../../core/ids.ts";
 import type { ClusterFile } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
+import { whileFailing } from "../../files/test-failing.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
 import {
   changePorts,
@@ -94,6 +95,11 @@ test.each(["b.pem", "authority.crt"])(
     expect(readdirSync(folder).toSorted()).toEqual(["a.pem", "authority.crt", "authority.pem", "b.pem"]);
   },
 );
+
+test("keys that we may not look for are not taken for missing ones", () => {
+  const folder = join(temporaryFolder(), "closed", "keys");
+  expect(() => whileFailing("statSync", "EACCES", () => keysIn(folder))).toThrow("may not use it");
+});
 
 test("links to another disk are followed, and never replaced by an empty cluster", async () => {
   const agents = [{ id: agentId("agent_1"), address: "127.0.0.1:7400" }];

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
+import { isPresent } from "../../files/access.ts";
 import {
   makeFolderDurably,
   refuseExisting,
@@ -221,7 +222,7 @@ function describe(folder: string, name: string): KeyFile {
 }
 
 function namesIn(folder: string): string[] {
-  if (!existsSync(folder)) return [];
+  if (!isPresent(folder)) return [];
   return readdirSync(folder)
     .filter((file) => file.endsWith(".pem"))
     .map((file) => file.slice(0, -".pem".length))

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 
 import { whileFailing } from "../../files/test-failing.ts";
-import { checkWritable, write } from "./setup.ts";
+import { checkWritable, textOf, write } from "./setup.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-setup-"));
 const path = (name: string): string => join(folder, name);
@@ -32,6 +32,12 @@ test("a folder, and a file that is not UTF-8, are refused", () => {
   writeFileSync(path("latin"), "# café", "latin1");
   expect(() => checkWritable(path("latin"))).toThrow("not UTF-8");
   expect(() => checkWritable(folder)).toThrow("not a file");
+});
+
+test("a file that we may not look for is not taken for a missing one", () => {
+  const read = () => textOf({ path: path("closed/settings") });
+  expect(read()).toBeUndefined();
+  expect(() => whileFailing("statSync", "EACCES", read)).toThrow("may not use it");
 });
 
 test.runIf(process.getuid?.() === 0)("root leaves a user's files to that user", () => {

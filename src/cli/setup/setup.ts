@@ -13,6 +13,7 @@ import {
 import { dirname, resolve } from "node:path";
 import { Argument, type Command, Option } from "commander";
 
+import { isPresent } from "../../files/access.ts";
 import { makeFolderDurably, renameDurably, writeSynced } from "../../files/durable-file.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
@@ -101,8 +102,8 @@ export function setupCommand(context: CommandContext): Command {
   });
 }
 
-function textOf({ path }: FileEdit): string | undefined {
-  return existsSync(path) && statSync(path).isFile() ? readFileSync(path, "utf8") : undefined;
+export function textOf({ path }: Pick<FileEdit, "path">): string | undefined {
+  return isPresent(path) && statSync(path).isFile() ? readFileSync(path, "utf8") : undefined;
 }
 
 /** `write` renames, which would replace a read-only file or a broken link. And it would damage text in another encoding. */
