@@ -104,6 +104,24 @@ describe.each([
   });
 });
 
+test("pitfall 23: D62: overloaded agents keep their leaders, and answer, while all groups are in use", () => {
+  const world = started(30);
+  world.secondsUntil(3, () => allSleep(world));
+  world.costs.messageMicros = 400;
+  const leaders = world.agents.flatMap(({ groups }) => groups.filter(leads));
+  const terms = (): number[] => leaders.map((group) => group.status().term);
+  const before = terms();
+  const answered = new Set<HostedGroup>();
+  for (let round = 0; round < 12; round++) {
+    for (const group of leaders)
+      group.query(new Uint8Array(1), "linearizable", ({ kind }) => {
+        if (kind === "reply" && round >= 6) answered.add(group);
+      });
+    world.runFor(0.25);
+  }
+  expect([answered.size, terms()]).toEqual([groupCount, before]);
+});
+
 describe("when one of four agents is left", () => {
   test("R96: it backs off its pre-votes, yet elects leaders as fast as ever once the others are back", () => {
     const world = leftAlone();

@@ -14,6 +14,8 @@ import type { WireVersion } from "./wire-version.ts";
 export interface Now {
   readonly monotonic: Micros;
   readonly wall: Micros;
+  /** How much longer to wait for peers, because many groups keep this agent busy. Absent: no longer. */
+  readonly slack?: Micros;
 }
 
 /** The types of a mechanism. A `promise` binds its sender (vote, ack), so its type prevents sending it before its record is durable. */

@@ -24,6 +24,7 @@ import { Queue } from "../core/queue.ts";
 import { restoringState } from "./restoring.ts";
 import { runToEnd } from "../core/steps.ts";
 import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
+import { Slack } from "./slack.ts";
 import { Slots } from "./slots.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { timeSlice } from "./time-slice.ts";
@@ -102,6 +103,8 @@ export class Driver {
   readonly #linkChanges = new Queue<LinkChange>();
   readonly #pulse: Pulse<GroupRunner>;
   readonly #searches = new LeaderSearches();
+  readonly #slack = new Slack();
+  #hibernatingCount = 0;
   /** Groups whose core was not woken yet, with their entries in the search queue. */
   readonly #notStarted = new Map<GroupRunner, LeaderSearch>();
   /** Groups to visit in the next turn, each once. */
@@ -109,7 +112,7 @@ export class Driver {
   /** Groups that were stepped and wait for their background work, the longest waiting first. */
   readonly #stepped = new Set<GroupRunner>();
   #isTurnLong = (): boolean => false;
-  readonly #now: { monotonic: Micros; wall: Micros };
+  readonly #now: { monotonic: Micros; wall: Micros; slack: Micros };
   readonly #turn = (): void => this.#runTurn();
   readonly #timer = (): void => this.#timerFired();
   #turnRequested = false;
@@ -122,7 +125,7 @@ export class Driver {
   constructor(options: DriverOptions) {
     this.self = options.self;
     this.#o = options;
-    this.#now = { monotonic: options.clock.monotonic(), wall: options.clock.wall() };
+    this.#now = { monotonic: options.clock.monotonic(), wall: options.clock.wall(), slack: 0 as Micros };
     this.#pulse = new Pulse({
       send: (peer) => options.network.pulse(peer),
       fellSilent: (group, peer) => this.#fellSilent(group, peer),
@@ -291,7 +294,10 @@ export class Driver {
    */
   #wakeDue(): void {
     const now = this.#now.monotonic;
-    this.#searches.wasLate(now - this.#deadlines.earliest, now);
+    const lateness = now - this.#deadlines.earliest;
+    const awakeGroups = this.#groups.size - this.#notStarted.size - this.#hibernatingCount;
+    this.#searches.wasLate(lateness, now);
+    this.#now.slack = this.#slack.update(lateness, awakeGroups, now);
     for (
       let due = this.#deadlines.first();
       due !== undefined && due.deadline <= now;
@@ -482,7 +488,10 @@ export class Driver {
         this.#start(group);
         this.#schedule(group);
       },
-      hibernated: (group, before, after) => this.#pulse.replace(group, before, after, this.#now.monotonic),
+      hibernated: (group, before, after) => {
+        this.#hibernatingCount += Number(after !== undefined) - Number(before !== undefined);
+        this.#pulse.replace(group, before, after, this.#now.monotonic);
+      },
       removed: (group) => {
         this.#groups.delete(group.name);
         if (group.pushed > group.durableThrough) this.#unsynced.set(group.name, group.pushed);

@@ -235,3 +235,34 @@ describe("many groups", () => {
     expect(told()).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
   });
 });
+
+describe("the slack of a late agent", () => {
+  /** The slack in milliseconds that a core sees in a turn that is `lateMs` late, and then once a second. */
+  function slacksMs(awake: number, hibernating: number, lateMs: number): number[] {
+    const world = new World();
+    const slacks: number[] = [];
+    for (let at = 0; at < awake + hibernating; at++) {
+      const name = groupName(`group-${at}`);
+      const group = world.driver.host({ ...world.hosting, name });
+      const { core } = world;
+      core.onWake = (_, { monotonic, slack }) => {
+        core.hibernation = at < awake ? undefined : { ...hibernation, present: [] };
+        core.deadline = at < awake ? ((monotonic + 1e6) as Micros) : far;
+        if (at === 0) slacks.push(slack! / 1000);
+      };
+      // A group in use starts at once.
+      group.query(new Uint8Array(1), "local", () => {});
+    }
+    world.advance(1000);
+    for (const second of [1, 2, 3]) world.advance(1000 + second * 1e6 + lateMs * 1000);
+    return slacks;
+  }
+
+  it.each([
+    ["follows the lateness, and ends by itself", 208, 0, 100, [0, 600, 100, 0]],
+    ["is limited by the number of groups", 28, 0, 100, [0, 100, 0, 0]],
+    ["is none for a few awake groups", 8, 200, 100, [0, 0, 0, 0]],
+  ])("D62: %s", (_, awake, hibernating, lateMs, expected) => {
+    expect(slacksMs(awake, hibernating, lateMs)).toEqual(expected);
+  });
+});

@@ -38,7 +38,12 @@ export function resetElectionTimer(state: LogState): void {
 }
 
 export function electionDeadline(state: LogState): Micros {
-  return (state.timerStartedAt + state.electionTimeout + headStart(state)) as Micros;
+  return (state.timerStartedAt + state.electionTimeout + headStart(state) + shareOfSlack(state)) as Micros;
+}
+
+/** In proportion to the random timeout: long turns would otherwise let two voters campaign at the same time (R104). */
+function shareOfSlack({ now, electionTimeout, electionTimeoutMax }: LogState): number {
+  return Math.floor((now.slack ?? 0) * Math.min(electionTimeout / electionTimeoutMax, 1));
 }
 
 /** Extra time for a voter of higher priority to campaign first: at most one longest timeout, halved with every attempt. */

@@ -36,7 +36,7 @@ export function becomeLeader(state: LogState): void {
  */
 export function heartbeatDue(state: LogState, leading: LeaderState): void {
   const lateness = state.now.monotonic - state.deadline;
-  const wasPaused = lateness > state.electionTimeoutMax;
+  const wasPaused = lateness > state.longestWait;
   notePace(state, leading);
   if (!state.isSoleVoter && (wasPaused || isDiskTooSlow(state, leading) || !hearsQuorum(state, leading))) {
     becomeFollower(state, undefined);
@@ -61,7 +61,7 @@ function nextOnGrid(due: Micros, interval: Micros, now: Micros): Micros {
 
 /** Whether a quorum has answered within the longest election timeout. */
 function hearsQuorum(state: LogState, leading: LeaderState): boolean {
-  const since = state.now.monotonic - state.electionTimeoutMax;
+  const since = state.now.monotonic - state.longestWait;
   if (leading.awakeSince >= since) return true;
   const hears = (id: AgentId): boolean => {
     const peer = leading.peers.get(id);

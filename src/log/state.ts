@@ -459,7 +459,12 @@ export class LogState extends MemberState<LogProtocol> {
 
   /** The oldest record has waited for longer than an election may take. An agent with such a disk should not lead. */
   get diskStalls(): boolean {
-    return this.pending.oldestPushedAt + this.electionTimeoutMax < this.now.monotonic;
+    return this.pending.oldestPushedAt + this.longestWait < this.now.monotonic;
+  }
+
+  /** The longest election timeout, plus the slack of a busy agent (R104). */
+  get longestWait(): number {
+    return this.electionTimeoutMax + (this.now.slack ?? 0);
   }
 }
 

@@ -31,7 +31,7 @@ import { ReplicatedState } from "../../src/state/replicated.ts";
 export interface Costs {
   readonly turnMicros: number;
   /** Time to receive or to send a message. */
-  readonly messageMicros: number;
+  messageMicros: number;
 }
 
 const delayMicros = 100;

@@ -1,0 +1,26 @@
+/**
+ * How much longer groups wait for their peers while many groups keep this agent busy (D62). Then heartbeats come late, because the
+ * peers are as busy. Elections would add to the load and cause more of them, until hardly anything is decided. We judge the peers by
+ * our own lateness, as Lifeguard does (Dadgar et al., 2018).
+ */
+import { microsFromMs, type Micros } from "../core/ids.ts";
+
+/** A heartbeat and its answer wait for a turn each, and a peer's turns may take twice as long as ours. Groups use half or more of it. */
+const latenessFactor = 6;
+/** So few groups don't overload an agent, and keep their timeouts. */
+const fewGroups = 8;
+/** The most slack for each further group. More lateness has another cause, like a pause. */
+const microsPerGroup = microsFromMs(5);
+
+export class Slack {
+  #micros = 0;
+  #updatedAt = 0;
+
+  /** Call this at the start of a turn. The slack rises at once, and falls by half a second each second. */
+  update(lateness: number, awakeGroups: number, now: Micros): Micros {
+    const wanted = Math.max(latenessFactor * lateness, this.#micros - (now - this.#updatedAt) / 2);
+    this.#micros = Math.max(0, Math.min(wanted, (awakeGroups - fewGroups) * microsPerGroup));
+    this.#updatedAt = now;
+    return Math.floor(this.#micros) as Micros;
+  }
+}
