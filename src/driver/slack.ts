@@ -4,11 +4,12 @@
  * our own lateness, as Lifeguard does (Dadgar et al., 2018).
  */
 import { microsFromMs, type Micros } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 
-/** A heartbeat and its answer wait for a turn each, and a peer's turns may take twice as long as ours. Groups use half or more of it. */
+/** A heartbeat and its answer each wait for a turn, a peer's turns may be longer than ours, and a follower may use only half of the slack. */
 const latenessFactor = 6;
-/** So few groups don't overload an agent, and keep their timeouts. */
-const fewGroups = 8;
+/** So many groups keep their timeouts. With slack for leader searches, idle groups would fail over more slowly. */
+const fewGroups = limits.searchingGroupsMax;
 /** The most slack for each further group. More lateness has another cause, like a pause. */
 const microsPerGroup = microsFromMs(5);
 

@@ -260,8 +260,8 @@ describe("the slack of a late agent", () => {
 
   it.each([
     ["follows the lateness, and ends by itself", 208, 0, 100, [0, 600, 100, 0]],
-    ["is limited by the number of groups", 28, 0, 100, [0, 100, 0, 0]],
-    ["is none for a few awake groups", 8, 200, 100, [0, 0, 0, 0]],
+    ["is limited by the number of groups", 84, 0, 100, [0, 100, 0, 0]],
+    ["is none for a few awake groups", 64, 100, 100, [0, 0, 0, 0]],
   ])("D62: %s", (_, awake, hibernating, lateMs, expected) => {
     expect(slacksMs(awake, hibernating, lateMs)).toEqual(expected);
   });
