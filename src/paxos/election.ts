@@ -14,6 +14,7 @@ import { haveSameQuorums, type AgentId, type Term } from "../core/index.ts";
 import {
   becomeCandidate,
   becomePreCandidate,
+  giveWay,
   isWithoutLeader,
   learnVoterKeys,
   mayLackAcknowledged,
@@ -80,6 +81,7 @@ function receiveBallotRequest(state: LogState, from: AgentId, request: BallotReq
   const isFree = hasNoLeader && isEligible(state, from, request);
   // The sender may reach no other voter, or be refused by this one. Then this agent has to lead, whatever its priority.
   if (hasNoLeader && state.isVoter(state.self)) state.isNeededAsLeader = true;
+  if (isFree) giveWay(state, from, request.end);
   state.send(from, { kind: "ballotAnswer", ticket, term: state.term, isFree, end: state.logEnd });
 }
 

@@ -3,6 +3,7 @@ import { type AgentId, type Term } from "../core/index.ts";
 import {
   becomeCandidate,
   becomePreCandidate,
+  giveWay,
   isWithoutLeader,
   mayLackAcknowledged,
   recordVote,
@@ -90,6 +91,7 @@ function receivePreVoteRequest(state: LogState, from: AgentId, message: PreVoteR
   const granted = message.term > state.term && isWithoutLeader(state) && hasEnough;
   // The sender's log is older than ours, so it may never win, and this agent may have to lead (R45).
   if (!state.hearsLeader && !hasEnough) state.isNeededAsLeader = true;
+  if (granted) giveWay(state, from, { term: message.lastTerm, index: message.lastIndex });
   const term = granted ? message.term : state.term;
   state.send(from, { kind: "preVoteAnswer", term, granted });
 }

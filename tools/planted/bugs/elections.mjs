@@ -127,6 +127,16 @@ export const electionBugs = [
   },
   {
     pitfall: 23,
+    bug: "rivals both go on, and split the vote",
+    file: "src/log/election.ts",
+    text: "rival < state.self",
+    becomes: "false",
+    unseen: "a later election succeeds",
+    test: "src/log/cluster/rivals.test.ts",
+    title: "pitfall 23: R105: two voters that ask at the same time elect a leader in one term",
+  },
+  {
+    pitfall: 23,
     bug: "overloaded agents keep their usual timeouts",
     file: "src/driver/slack.ts",
     text: "latenessFactor * lateness",
