@@ -87,7 +87,7 @@ test.each(["b.pem", "authority.crt"])(
   "if the disk refuses %s, the same request works later",
   async (file) => {
     const [folder, request] = [temporaryFolder(), { names: ["a", "b", "a"], isAgent: true }];
-    const obstacle = join(folder, `${file}.new`);
+    const obstacle = join(folder, file.endsWith(".pem") ? `${file}.new` : `${file}.${process.pid}.new`);
     mkdirSync(obstacle);
     await expect(makeKeys(folder, request)).rejects.toThrow(obstacle);
     rmSync(obstacle, { recursive: true });
@@ -99,6 +99,13 @@ test.each(["b.pem", "authority.crt"])(
 test("keys that we may not look for are not taken for missing ones", () => {
   const folder = join(temporaryFolder(), "closed", "keys");
   expect(() => whileFailing("statSync", "EACCES", () => keysIn(folder))).toThrow("may not use it");
+});
+
+test("keys for two clients can be made at the same time", async () => {
+  const folder = temporaryFolder();
+  await makeKeys(folder, { names: ["a"], isAgent: true });
+  await Promise.all(["b", "c"].map(async (name) => makeKeys(folder, { names: [name], isAgent: false })));
+  expect(keysIn(folder).map(({ name }) => name)).toEqual(["a", "b", "c"]);
 });
 
 test("links to another disk are followed, and never replaced by an empty cluster", async () => {

@@ -96,8 +96,6 @@ export async function makeKeys(
   const endsAtMs = days === undefined ? authority.endsAtMs : Date.now() + days * dayMs;
   // While one authority replaces another, the keys in use lie beside the other one.
   const folders = alsoTrusted === undefined ? [folder] : [folder, dirname(alsoTrusted)];
-  // Public: curl and clients with a token verify the agents with it.
-  writeSynced(`${publicFile}.new`, trusted.join(""), 0o644);
   for (const name of names) {
     const given = hostsOf?.(name) ?? [];
     const hosts = given.length > 0 ? given : folders.flatMap((one) => hostsIn(pathOf(one, name)));
@@ -105,8 +103,10 @@ export async function makeKeys(
     const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
     writeSynced(`${pathOf(folder, name)}.new`, pem, 0o600);
   }
-  // The files get their names last: after a full disk, one finished key would make us refuse the same command.
-  for (const path of new Set([publicFile, ...keyFiles])) renameDurably(`${path}.new`, path);
+  // Public: curl and clients with a token verify the agents with it. Commands for other names may write it at the same time.
+  writeFileDurably(publicFile, trusted.join(""), 0o644, `${publicFile}.${process.pid}.new`);
+  // The keys get their names last: after a full disk, one finished key would make us refuse the same command.
+  for (const path of new Set(keyFiles)) renameDurably(`${path}.new`, path);
   return {
     files: names.map((name) => describe(folder, name)),
     newAuthority: isNew ? pathOf(folder, authorityName) : undefined,
