@@ -12,6 +12,8 @@ const latenessFactor = 6;
 const fewGroups = limits.searchingGroupsMax;
 /** The most slack for each further group. More lateness has another cause, like a pause. */
 const microsPerGroup = microsFromMs(5);
+/** Calls time out after this by default, so a failover should not wait longer. */
+const microsMax = microsFromMs(5000);
 
 export class Slack {
   #micros = 0;
@@ -20,7 +22,7 @@ export class Slack {
   /** Call this at the start of a turn. The slack rises at once, and falls by half a second each second. */
   update(lateness: number, awakeGroups: number, now: Micros): Micros {
     const wanted = Math.max(latenessFactor * lateness, this.#micros - (now - this.#updatedAt) / 2);
-    this.#micros = Math.max(0, Math.min(wanted, (awakeGroups - fewGroups) * microsPerGroup));
+    this.#micros = Math.max(0, Math.min(wanted, (awakeGroups - fewGroups) * microsPerGroup, microsMax));
     this.#updatedAt = now;
     return Math.floor(this.#micros) as Micros;
   }
