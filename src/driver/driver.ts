@@ -269,6 +269,7 @@ export class Driver {
     this.#inTurn = true;
     try {
       this.#readClock();
+      const startedAt = this.#now.monotonic;
       this.#isTurnLong = timeSlice(this.#o.clock, halfTurnMicros);
       this.#wakeDue();
       this.#takeInputs();
@@ -276,7 +277,7 @@ export class Driver {
       this.#stepScheduled();
       // Apply committed entries while peers and disk process what was just sent.
       if (!this.#flush()) return;
-      this.#doBackgroundWork();
+      this.#doBackgroundWork(startedAt);
       // Only now is it known which groups still hibernate.
       if (this.#pulse.deadline <= this.#now.monotonic) this.#pulse.beat(this.#now.monotonic);
       this.#searches.update(this.#now.monotonic);
@@ -348,9 +349,14 @@ export class Driver {
     }
   }
 
-  /** The groups take turns, because a slice for each of many would delay all heartbeats (D61). */
-  #doBackgroundWork(): void {
-    this.#isTurnLong = timeSlice(this.#o.clock, halfTurnMicros);
+  /**
+   * The groups take turns, because a slice for each of many would delay all heartbeats (D61). With slack, this half of the turn may
+   * take as long as the first. Otherwise a busy agent would commit more than it applies, and its callers would time out.
+   */
+  #doBackgroundWork(turnStartedAt: Micros): void {
+    const { clock } = this.#o;
+    const share = Math.min(clock.monotonic() - turnStartedAt, this.#now.slack);
+    this.#isTurnLong = timeSlice(clock, Math.max(halfTurnMicros, share));
     for (const group of this.#stepped) {
       if (this.#isTurnLong()) break;
       this.#stepped.delete(group);

@@ -1,7 +1,7 @@
 /** Hibernating groups and their driver: watching peers, limits per turn, and what wakes a group. */
 import { describe, expect, it } from "vitest";
 import type { Hibernation } from "../core/boundary.ts";
-import { concatBytes } from "../core/bytes.ts";
+import { concatBytes, emptyBytes } from "../core/bytes.ts";
 import { agentId, groupName, logIndex, term, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { membersOf } from "../core/members.ts";
@@ -264,5 +264,36 @@ describe("the slack of a late agent", () => {
     ["is none for a few awake groups", 64, 100, 100, [0, 0, 0, 0]],
   ])("D62: %s", (_, awake, hibernating, lateMs, expected) => {
     expect(slacksMs(awake, hibernating, lateMs)).toEqual(expected);
+  });
+
+  it.each([
+    ["as long as it took for its messages", 200, 11],
+    ["no longer than the slack", 74, 3],
+    ["only briefly without slack", 64, 1],
+  ])("D61: a turn applies entries %s", (_, groupCount, expected) => {
+    const world = new World();
+    let applied = 0;
+    const apply = (): Uint8Array => {
+      world.time += 20_000;
+      applied += 1;
+      return emptyBytes;
+    };
+    const names = Array.from({ length: groupCount }, (__, at) => groupName(`group-${at}`));
+    for (const name of names) {
+      const state = Object.assign(new World().state, { apply });
+      const group = world.driver.host({ ...world.hosting, name, state });
+      const { core } = world;
+      core.onWake = (__, { monotonic }) => void (core.deadline = (monotonic + 1e6) as Micros);
+      core.onReceive = (__, out) => {
+        world.time += 1000;
+        out.commits.push({ run: runOf(1, 1), digestAfter: false });
+      };
+      group.query(emptyBytes, "local", () => {});
+    }
+    world.advance(1000);
+    world.time += 1_100_000;
+    for (const name of names) world.driver.receive(peer, name, { kind: "hello" });
+    world.turn();
+    expect(applied).toBe(expected);
   });
 });
