@@ -122,6 +122,21 @@ test("pitfall 23: D62: overloaded agents keep their leaders, and answer, while a
   expect([answered.size, terms()]).toEqual([groupCount, before]);
 });
 
+test("D53: an agent that returns while all groups are in use soon takes part in all of them", () => {
+  const world = started(30);
+  world.secondsUntil(3, () => allSleep(world));
+  const back = world.agent("d");
+  back.kill();
+  world.secondsUntil(3, () => allAreLed(world));
+  world.costs.messageMicros = 400;
+  const leaders = world.agents.flatMap(({ groups }) => groups.filter(leads));
+  back.start();
+  world.secondsUntil(5, () => {
+    for (const group of leaders) group.query(new Uint8Array(1), "linearizable", () => {});
+    return back.groups.every((group) => group.status().leader !== undefined);
+  });
+});
+
 describe("when one of four agents is left", () => {
   test("R96: it backs off its pre-votes, yet elects leaders as fast as ever once the others are back", () => {
     const world = leftAlone();

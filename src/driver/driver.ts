@@ -316,7 +316,7 @@ export class Driver {
       // The group may have been closed meanwhile.
       if (!this.#hosts(group)) continue;
       const search = this.#notStarted.get(group);
-      if (search !== undefined) this.#searches.prioritize(search);
+      if (search !== undefined) this.#searches.prioritize(search, this.#now.monotonic);
       group.receive(from, message);
       this.#enqueue(group);
     }

@@ -127,7 +127,7 @@ describe("D53: leader searches", () => {
 
   it("start earlier if the group is needed, in the order of these requests, and once", () => {
     const { searches, groups, all, begun, at } = crowd(40);
-    for (const place of [39, 30, 39]) searches.prioritize(all[place]!);
+    for (const place of [39, 30, 39]) searches.prioritize(all[place]!, at(0));
     rest(begun());
     searches.update(at(10));
     const next = begun().slice(atFirst, atFirst + 3);
@@ -139,6 +139,21 @@ describe("D53: leader searches", () => {
     expect(begun()).toHaveLength(40);
     expect(new Set(begun()).size).toBe(40);
     expect(searches.deadline).toBe(never);
+  });
+
+  it("need no slot if a peer keeps asking for the group", () => {
+    const { searches, groups, all, begun, at } = crowd(40);
+    const askAt = (now: number, places: number[]): number[] => {
+      searches.wasLate(at(20), at(now));
+      for (const place of places) searches.prioritize(all[place]!, at(now));
+      searches.update(at(now));
+      return begun()
+        .slice(atFirst)
+        .map((group) => groups.indexOf(group));
+    };
+    expect(askAt(0, [20, 30])).toEqual([]);
+    expect(askAt(limits.searchMsMax - 1, [20, 30])).toEqual([]);
+    expect(askAt(limits.searchMsMax, [30, 39])).toEqual([30]);
   });
 
   it("are dropped without using a slot if they are no longer necessary", () => {

@@ -42,8 +42,10 @@ const checkMicros = microsFromMs(50);
 
 export class LeaderSearches {
   readonly #waiting = new Queue<LeaderSearch>();
-  /** Waiting searches that go first. Those that start in another way before their turn are skipped. */
-  readonly #prioritized = new Set<LeaderSearch>();
+  /** Waiting searches that go first, and since when. Those that start in another way before their turn are skipped. */
+  readonly #prioritized = new Map<LeaderSearch, Micros>();
+  /** Searches of groups that peers use. They need no slot. */
+  readonly #inUse = new Set<LeaderSearch>();
   #running: RunningSearch[] = [];
   #runningMax = runningMaxInitial;
   #busyUntil = 0 as Micros;
@@ -56,9 +58,14 @@ export class LeaderSearches {
     this.update(now);
   }
 
-  /** The group is needed: start it before the other waiting ones. */
-  prioritize(search: LeaderSearch): void {
-    this.#prioritized.add(search);
+  /**
+   * A peer needs the group: start it before the other waiting ones. If the peer keeps asking, the group is in use there. Then it
+   * starts at once, since such groups keep this agent busy and don't free their slots.
+   */
+  prioritize(search: LeaderSearch, now: Micros): void {
+    const since = this.#prioritized.get(search);
+    if (since === undefined) this.#prioritized.set(search, now);
+    else if (now - since >= searchMicrosMax) this.#inUse.add(search);
   }
 
   /** When to check the running searches; {@link never} if none waits. */
@@ -75,6 +82,10 @@ export class LeaderSearches {
 
   /** Removes finished searches and starts waiting ones. */
   update(now: Micros): void {
+    for (const search of this.#inUse) {
+      this.#inUse.delete(search);
+      search.begin();
+    }
     if (this.#running.length > 0) this.#removeFinished(now);
     while (this.#hasWaiting && this.#running.length < this.#runningMax) {
       const search = this.#next();
@@ -89,7 +100,7 @@ export class LeaderSearches {
   }
 
   #next(): LeaderSearch {
-    for (const search of this.#prioritized) {
+    for (const search of this.#prioritized.keys()) {
       this.#prioritized.delete(search);
       return search;
     }
