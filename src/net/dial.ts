@@ -176,10 +176,10 @@ function explainTlsError(where: string, error: NodeJS.ErrnoException): QuorateEr
 const refusalHints: Readonly<Record<string, string>> = {
   NO_QUORUM: "Try again when a majority of the agents runs.",
   NOT_READY: "Try again in a moment.",
-  [onlyWithKeys]:
-    "Give keys of the same authority with --keys; `quorate keys` makes them. With a token, give its authority.crt.",
   OVERLOADED: "Close connections that you no longer need, or use another agent.",
 };
+const keysHint =
+  "Give keys of the same authority with --keys; `quorate keys` makes them. With a token, give its authority.crt.";
 
 /** Handles the first frame. Throws unless it is a welcome from the expected agent. */
 function greeted(frame: Frame, options: DialOptions, connection: Connection, socket: Socket): void {
@@ -190,7 +190,7 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
     throw notDone(
       code,
       `The agent at ${target(to)} refuses: ${message}`,
-      refusalHints[message === onlyWithKeys ? message : code] ??
+      (message === onlyWithKeys ? keysHint : refusalHints[code]) ??
         "Both sides have to belong to the same cluster, have keys of the same authority that have not ended, or none, and run versions that know each other.",
     );
   }
