@@ -57,11 +57,9 @@ export interface DriverServices {
   readonly network: Network;
   readonly snapshots: DriverSnapshots;
   /** Limits how many snapshots are taken at the same time, since each keeps an old state in memory. */
-  readonly takings: Slots;
-  /** One for each of the `arrivals`. */
-  readonly arrivalSlots: Slots;
-  /** The receivers that have a transfer: at most `arrivalsMax`. */
-  readonly arrivals: Set<SnapshotReceiver>;
+  readonly takings: Slots<object>;
+  /** Limits how many snapshots are received at the same time. */
+  readonly arrivals: Slots<SnapshotReceiver>;
   soon(task: () => void): void;
   /** Schedules the group for the next turn. */
   schedule(group: GroupRunner): void;
@@ -486,8 +484,7 @@ export class Driver {
       network: this.#o.network,
       snapshots: this.#snapshots,
       takings: new Slots(limits.takingsMax),
-      arrivalSlots: new Slots(limits.arrivalsMax),
-      arrivals: new Set(),
+      arrivals: new Slots(limits.arrivalsMax),
       soon: (task) => this.#o.scheduler.soon(task),
       schedule: (group) => this.#schedule(group),
       activate: (group) => {

@@ -1,34 +1,36 @@
 import { assert } from "../core/assert.ts";
 
 /** A semaphore for work that is limited across all groups of an agent. */
-export class Slots {
-  #free: number;
+export class Slots<Holder> {
+  readonly #holders = new Set<Holder>();
   readonly #max: number;
   #waiting = new Set<() => void>();
 
   constructor(max: number) {
-    this.#free = max;
     this.#max = max;
   }
 
+  get holders(): ReadonlySet<Holder> {
+    return this.#holders;
+  }
+
   /** False: none is free. Then `free` is called once, when one may be free again. */
-  take(free?: () => void): boolean {
-    if (this.#free <= 0) {
-      if (free !== undefined) this.#waiting.add(free);
-      return false;
-    }
-    this.#free -= 1;
-    return true;
+  take(holder: Holder, free: () => void): boolean {
+    const isFree = this.#holders.size < this.#max;
+    if (isFree) this.takeAnyway(holder);
+    else this.#waiting.add(free);
+    return isFree;
   }
 
   /** Exceeds the limit if none is free. */
-  takeAnyway(): void {
-    this.#free -= 1;
+  takeAnyway(holder: Holder): void {
+    assert(!this.#holders.has(holder), "a holder has one slot at most");
+    this.#holders.add(holder);
   }
 
-  release(): void {
-    assert(this.#free < this.#max, "only a slot that was taken is given back");
-    this.#free += 1;
+  release(holder: Holder): void {
+    assert(this.#holders.has(holder), "only a slot that was taken is given back");
+    this.#holders.delete(holder);
     const waiting = this.#waiting;
     this.#waiting = new Set();
     for (const free of waiting) free();

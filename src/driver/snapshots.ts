@@ -181,7 +181,7 @@ export class GroupSnapshots {
 
   close(): void {
     this.#taking?.writer?.end();
-    if (this.#taking !== undefined) this.#group.host.takings.release();
+    if (this.#taking !== undefined) this.#group.host.takings.release(this);
     this.#taking = undefined;
     this.#hashing?.steps.return(undefined);
     this.#hashing = undefined;
@@ -263,8 +263,8 @@ export class GroupSnapshots {
     const { name, host, options, applying } = this.#group;
     const { state, hashSnapshot } = options;
     // A snapshot that the core wants at this checkpoint can't wait for other groups.
-    if (this.#group.core.snapshotDue === true) host.takings.takeAnyway();
-    else if (!host.takings.take(this.#touch)) return;
+    if (this.#group.core.snapshotDue === true) host.takings.takeAnyway(this);
+    else if (!host.takings.take(this, this.#touch)) return;
     // The group may still wait for its start (D53), and a core writes no record before its first wake.
     host.activate(this.#group);
     const { applied: index, appliedBytes } = applying;
@@ -322,7 +322,7 @@ export class GroupSnapshots {
     const result = taking?.result;
     if (taking === undefined || result === undefined) return;
     this.#taking = undefined;
-    this.#group.host.takings.release();
+    this.#group.host.takings.release(this);
     if (result.kind === "failed") {
       this.#takingFailed(taking.index, result.error);
       return;
