@@ -1,6 +1,5 @@
 /** Finds and wraps a tool's function in each framework. Goes by the tool's shape, so that no framework is a dependency. */
 import { badOption, isRecord, thrownMessage } from "../core/arguments.ts";
-import { QuorateError } from "../core/errors.ts";
 
 /** Runs `act` for this input, or answers without it. `signal` aborts when the framework cancels the call. */
 export type Guard = (
@@ -14,11 +13,8 @@ type Method = (...values: unknown[]) => unknown;
 /** The guard has not run the tool. The message tells the model what to do. */
 export class NotRun extends Error {}
 
-/** The errors of a guard whose tool has returned, so that the model must not hear that it failed. */
-export const afterRun: WeakSet<Error> = new WeakSet();
-
-/** The errors of a guard whose tool has not begun. The model hears those of Quorate, like `DENIED`. */
-export const beforeRun: WeakSet<Error> = new WeakSet();
+/** What the model hears of a guard's own errors, like `DENIED`. They stay as they are for the program that catches them. */
+export const adviceFor: WeakMap<Error, string> = new WeakMap();
 
 /** What a tool of `@openai/agents` answers by default, instead of throwing. */
 const swallowedError = "An error occurred while running the tool.";
@@ -56,11 +52,8 @@ function errorFunction(_context: unknown, error: unknown): string {
 
 /** What the guard has to tell the model. Undefined for other errors. */
 function adviceOf(error: unknown): string | undefined {
-  if (error instanceof Error && afterRun.has(error))
-    return `${error.message} Don't try again; tell the user.`;
-  if (error instanceof QuorateError && beforeRun.has(error))
-    return `${error.message} Tell the user: ${error.hint}`;
-  return error instanceof NotRun ? error.message : undefined;
+  if (!(error instanceof Error)) return undefined;
+  return error instanceof NotRun ? error.message : adviceFor.get(error);
 }
 
 function guardedMethod(tool: object, name: string, guard: Guard): Method {

@@ -2,9 +2,10 @@
 import { connect } from "../api/connect.ts";
 import { badOption, isPlain, isRecord, shown } from "../core/arguments.ts";
 import { assert } from "../core/assert.ts";
+import { QuorateError } from "../core/errors.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
-import { afterRun, beforeRun, guarded, NotRun } from "./adapters.ts";
+import { adviceFor, guarded, NotRun } from "./adapters.ts";
 
 /** Options of `once`. `Input`: what the model gives the tool. */
 export interface OnceOptions<Input> {
@@ -43,7 +44,8 @@ export function once<Tool extends object, Input = any>(tool: Tool, options: Once
       const gates = options.gates ?? agents!.group().state.gates;
       return await runOnce(gates, input as Input, begin, options, signal);
     } catch (error) {
-      if (!hasBegun && error instanceof Error) beforeRun.add(error);
+      if (!hasBegun && error instanceof QuorateError)
+        adviceFor.set(error, `${error.message} Tell the user: ${error.hint}`);
       throw error;
     }
   });
@@ -80,7 +82,9 @@ async function runOnce<Input>(
     },
   });
   const outcome = await running.catch((error: unknown) => {
-    if (hasRun && error instanceof Error) afterRun.add(error);
+    // The tool has returned, so the model must not hear that it failed.
+    if (hasRun && error instanceof Error)
+      adviceFor.set(error, `${error.message} Don't try again; tell the user.`);
     throw error;
   });
   assert(outcome.kind !== "asked", "a call that waits for approvers gets their answer");
