@@ -298,6 +298,21 @@ test.each([
   expect((await agent.ask("PUT", path, body))["detail"]).toContain(forms);
 });
 
+test("a page of keys is short unless the caller asks for more", async () => {
+  const keys = Array.from({ length: 1001 }, (_, at) => `page:${at}`);
+  await Promise.all(
+    Array.from({ length: 21 }, async (_, part) => {
+      const put = Object.fromEntries(keys.slice(part * 50, part * 50 + 50).map((key) => [key, 1]));
+      return agent.ask("POST", "/v1/map", { put });
+    }),
+  );
+  const [short, whole] = await Promise.all(
+    ["", "&limit=10000"].map(async (limit) => agent.ask("GET", `/v1/map?prefix=page:${limit}`)),
+  );
+  expect(short).toMatchObject({ entries: { length: 1000 }, more: true });
+  expect(whole).toMatchObject({ entries: { length: 1001 }, more: false });
+});
+
 test("a long list is sent in parts, and arrives whole beside the other fields", async () => {
   const value = Array.from({ length: 1101 }, (_, at) => ({ at }));
   const { version } = await agent.ask("PUT", "/v1/map/long", value);

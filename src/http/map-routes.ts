@@ -41,9 +41,11 @@ export const mapRoutes: readonly Route[] = [
       ...waiting,
       prefix: withDefault(v.string(), "", "Only keys with this prefix."),
       after: optional(v.string(), "The last key of the previous page."),
-      limit: optional(
+      // The agent decodes a page in one step, and the largest can outlast an election timeout.
+      limit: withDefault(
         whole,
-        `The maximum number of keys to return, from 1 to ${limits.mapRangeEntriesMax}, which is the default.`,
+        String(limits.tableRowsPerReplyMax),
+        `The maximum number of keys to return, from 1 to ${limits.mapRangeEntriesMax}.`,
       ),
     },
     answer: v.object({ entries: v.array(v.object(entry)), more: v.boolean(), next }),
@@ -76,7 +78,7 @@ export const mapRoutes: readonly Route[] = [
         async (call) => ({ entry: await map.get(key, call) }),
       );
       if (found.entry !== undefined) return { key, ...found.entry, next: found.next };
-      throw new HttpError("NOT_FOUND", `There is no key ${key}.`, "GET /v1/map lists all.", {
+      throw new HttpError("NOT_FOUND", `There is no key ${key}.`, "GET /v1/map lists the keys.", {
         next: found.next,
       });
     },
