@@ -145,11 +145,15 @@ export function becomePreCandidate(state: LogState, preCandidate: PreCandidateSt
 
 /**
  * This agent has granted the pre-vote of a rival whose log ends at `end`. If it is a pre-candidate itself, both would win and then split
- * the vote. So the one whose name comes later gives way, unless its log is newer (R105).
+ * the vote. So the one whose name comes later gives way, unless its log is newer. It does so only once in a term, because the rival
+ * may reach no quorum (R105).
  */
 export function giveWay(state: LogState, rival: AgentId, end: LogEnd): void {
-  if (state.role.kind !== "preCandidate" || !state.isVoter(rival)) return;
-  if (rival < state.self && !endsBefore(end, state.logEnd)) state.role = followerOf(undefined);
+  if (state.role.kind !== "preCandidate" || !state.isVoter(rival) || state.gaveWayIn === state.term) return;
+  const isPreferred = rival < state.self && !endsBefore(end, state.logEnd);
+  if (!isPreferred) return;
+  state.gaveWayIn = state.term;
+  state.role = followerOf(undefined);
 }
 
 /** `countVotes`: checks whether the candidate has won. Its own vote counts once that is durable. */

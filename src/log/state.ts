@@ -275,6 +275,8 @@ export class LogState extends MemberState<LogProtocol> {
   readonly #publicKey: Uint8Array | undefined;
   /** Pre-votes started since it last heard a leader. */
   attempts = 0;
+  /** The last term in which it ended its pre-vote for a rival (R105). */
+  gaveWayIn: Term | undefined;
   /** Multi-Paxos: candidacies since then that timed out while they copied a log. */
   suffixTimeouts = 0;
   /** In how many terms this agent has voted since it last knew a leader. */

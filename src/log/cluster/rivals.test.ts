@@ -33,3 +33,21 @@ test("R105: a voter that gave way to one that can't win campaigns again", () => 
   cluster.run(electionTimeoutMs[1]);
   expect(cluster.leader).toBeDefined();
 });
+
+test("R105: the only voter that reaches a quorum gives way once, though the others keep asking", () => {
+  const cluster = new TestCluster({ voters: 5 }).start();
+  const others = cluster.agents.slice(0, -1);
+  for (const one of others) for (const other of others) cluster.cut.add(`${one.id}>${other.id}`);
+  askTogether(cluster);
+  askTogether(cluster);
+  expect(cluster.leader?.id).toBe("a5");
+});
+
+test("R105: a voter gives way again in the next term", () => {
+  const cluster = new TestCluster().start();
+  askTogether(cluster);
+  cluster.crash(cluster.agent(2));
+  cluster.restart(cluster.agent(2));
+  askTogether(cluster);
+  expect([cluster.leader?.id, cluster.leader?.core.term]).toEqual(["a2", 3]);
+});
