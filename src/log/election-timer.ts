@@ -42,7 +42,7 @@ export function electionDeadline(state: LogState): Micros {
 }
 
 /** In proportion to the random timeout: long turns would otherwise let two voters campaign at the same time (R104). */
-function shareOfSlack({ now, electionTimeout, electionTimeoutMax }: LogState): number {
+export function shareOfSlack({ now, electionTimeout, electionTimeoutMax }: LogState): number {
   return Math.floor((now.slack ?? 0) * Math.min(electionTimeout / electionTimeoutMax, 1));
 }
 

@@ -23,6 +23,7 @@ import {
   notePreVote,
   electionDeadline,
   resetElectionTimer,
+  shareOfSlack,
   waitForResult,
 } from "./election-timer.ts";
 import { hasWaitingReads, refuseReads, refuseUncommittedReads } from "./reads.ts";
@@ -71,7 +72,7 @@ export function electionTimerFired(state: LogState, election: Election): void {
     return;
   }
   // After a pause, the leader's messages may still be unread. If the disk hangs, no vote could be sent anyway.
-  const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin;
+  const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin + shareOfSlack(state);
   // The only voter wins once its vote is durable. With a slow disk, a new term would start that wait again, for ever.
   const awaitsOwnVote = state.isSoleVoter && state.role.kind === "candidate";
   if (wasPaused || state.diskStalls || awaitsOwnVote || isElectionSyncing(state) || !learnVoterKeys(state)) {

@@ -50,3 +50,18 @@ test("pitfall 23: R104: followers campaign later, and further apart", () => {
   expect(Math.max(...waitsMs)).toBeLessThanOrEqual(longestMs);
   expect(Math.max(...waitsMs) - Math.min(...waitsMs)).toBeGreaterThan(electionTimeoutMs[1]);
 });
+
+test.each([
+  ["campaigns if its turn is late by less than its share of the slack", slackMs / 2, "a2"],
+  ["counts as paused if its turn is later", longestMs, undefined],
+])("R104: a follower %s", (_, lateMs, leader) => {
+  const cluster = busy();
+  cluster.crash(cluster.agent(1));
+  const follower = cluster.agent(2);
+  for (let turn = 0; turn < 2; turn++) {
+    cluster.pass(Math.ceil((follower.core.deadline - cluster.now.monotonic) / 1000) + lateMs);
+    cluster.wake(follower);
+    cluster.settle();
+  }
+  expect(cluster.leader?.id).toBe(leader);
+});

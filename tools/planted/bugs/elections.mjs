@@ -170,7 +170,7 @@ export const electionBugs = [
     pitfall: 23,
     bug: "a follower that was paused campaigns",
     file: "src/log/election.ts",
-    text: "const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin;",
+    text: "const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin + shareOfSlack(state);",
     becomes: "const wasPaused = state.now.monotonic < state.deadline;",
     unseen: "it costs an election, and nothing else",
     test: unit,
