@@ -108,10 +108,14 @@ function idleBeat(state: LogState, leading: LeaderState): void {
   hibernateAfterPeers(state, leading);
 }
 
-/** How many beats to wait for an answer to `hibernate` before sending heartbeats again. Allows for slow links. */
+/**
+ * How many beats to wait for an answer to `hibernate` before sending heartbeats again. Allows for slow links, and for busy agents:
+ * otherwise the heartbeats of idle groups could delay the answers for ever (R104).
+ */
 function beatsToAnswer(state: LogState): number {
   const beats = Math.floor(state.electionTimeoutMin / state.heartbeatInterval) - 1;
-  return Math.min(Math.max(beats, 1), beatsToAnswerMax);
+  const slackBeats = Math.floor((state.now.slack ?? 0) / state.heartbeatInterval);
+  return Math.min(Math.max(beats, 1), beatsToAnswerMax) + slackBeats;
 }
 
 /** Whether everything is committed, durable and applied here, and no read, transfer or change of members is in progress. */

@@ -1,7 +1,8 @@
 /** Goal: a busy agent waits longer for its peers, but not for ever. Method: all agents get a second of slack, then one thing fails. */
 import { expect, test } from "vitest";
 import { microsFromMs } from "../../core/index.ts";
-import { electionTimeoutMs, TestCluster } from "./test-cluster.ts";
+import { electionTimeoutMs, is, TestCluster } from "./test-cluster.ts";
+import { hibernation, sleeps } from "./test-sleep.ts";
 
 const slackMs = 1000;
 const longestMs = electionTimeoutMs[1] + slackMs;
@@ -64,4 +65,12 @@ test.each([
     cluster.settle();
   }
   expect(cluster.leader?.id).toBe(leader);
+});
+
+test("R104: an idle group hibernates although the answers come late", () => {
+  const cluster = new TestCluster({ hibernation }).start();
+  cluster.now.slack = microsFromMs(slackMs);
+  const answers = cluster.delay(is("hibernating"), () => cluster.run(slackMs / 2));
+  for (const answer of answers) cluster.deliver(answer);
+  expect(cluster.agents.map(sleeps)).toEqual([true, true, true]);
 });
