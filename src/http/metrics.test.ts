@@ -14,7 +14,7 @@ import type { GroupStatus } from "../net/gateway.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
 import { agentRoutes } from "./agent-routes.ts";
 import { Exposition, metrics } from "./exposition.ts";
-import { hasLeader, metricsOf } from "./metrics.ts";
+import { forEachGroup, hasLeader, metricsOf } from "./metrics.ts";
 import { agentByHttp, type AgentByHttp } from "./test-agent-by-http.ts";
 
 const read = (path: string): string =>
@@ -104,6 +104,26 @@ test.each(["/metrics", "/readyz"])("%s lets other work run between many groups",
     .run({ agent: many } as never)
     .catch(() => {});
   expect([...seen]).toEqual([false, true]);
+});
+
+test.each([
+  [0, 32],
+  [100, 9],
+  [60_000, 3],
+])("if other work takes %i ms a turn, a visit to 1,000 groups takes %i turns", async (otherMs, turns) => {
+  let turn = 0;
+  const now = vi.spyOn(performance, "now").mockImplementation(() => turn * otherMs);
+  onTestFinished(() => now.mockRestore());
+  const names = Array.from({ length: 1000 }, (_, at) => `g${at}`);
+  const visits = new Map<string, number>();
+  let next: NodeJS.Immediate | undefined;
+  await forEachGroup(names, (name) => {
+    visits.set(name, turn);
+    clearImmediate(next);
+    next = setImmediate(() => turn++);
+  });
+  expect([...visits.keys()]).toEqual(names);
+  expect(new Set(visits.values()).size).toBe(turns);
 });
 
 test("each state that is used says how near it is to its limit", async () => {

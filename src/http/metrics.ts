@@ -1,11 +1,12 @@
 /** Collects the metrics of an agent and its groups. All reads are local: a scrape contacts no other agent. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import { hasWorkingLeader, takesPart, type GroupStatus } from "../net/gateway.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { accessMachine } from "../state/grants.ts";
 import type { Backlog } from "../state/index.ts";
-import { inBatches } from "../platform/turns.ts";
 import { Exposition, type Labels } from "./exposition.ts";
 import { askTable, statesOf, Tallies } from "./tallies.ts";
 
@@ -15,7 +16,8 @@ const tallies = new WeakMap<GroupHub, Tallies>();
 const queuesPerPage = 250;
 const queuePagesMax = 16;
 const leaderSilenceMsMax = 5000;
-const groupsPerTurn = 32;
+const groupsPerTurnMin = 32;
+const groupsPerTurnMax = 512;
 /** Their rows pile up to a limit, at which they refuse new ones. */
 const limitedKinds = ["leases", "gates", "queues", "motions", "statements"];
 
@@ -27,12 +29,24 @@ export function hasLeader(status: GroupStatus | undefined): boolean {
   return hasTimeout || status.lagMs <= leaderSilenceMsMax;
 }
 
-/** Visits a few groups in each turn of the event loop. Thousands at once would take longer than an election timeout. */
+/**
+ * Visits a few groups in each turn of the event loop. Thousands at once would take longer than an election timeout. If turns are long
+ * anyway, it visits one more for each millisecond of them: otherwise scrapes and probes of a busy agent would time out.
+ */
 export async function forEachGroup(
   names: readonly string[],
   visit: (name: string) => Promise<void> | void,
 ): Promise<void> {
-  await inBatches(names, groupsPerTurn, async (some) => Promise.all(some.map(async (name) => visit(name))));
+  for (let from = 0, to = groupsPerTurnMin; ;) {
+    // oxlint-disable-next-line no-await-in-loop -- one batch at a time
+    await Promise.all(names.slice(from, to).map(async (name) => visit(name)));
+    if (to >= names.length) return;
+    const pausedAtMs = performance.now();
+    // oxlint-disable-next-line no-await-in-loop -- lets other work run
+    await nextTurn();
+    from = to;
+    to += Math.min(groupsPerTurnMin + Math.floor(performance.now() - pausedAtMs), groupsPerTurnMax);
+  }
 }
 
 export async function metricsOf(agent: AgentRuntime): Promise<string> {
