@@ -362,7 +362,7 @@ test("too many voters made anew can't be removed, so quorate recover is suggeste
 test("members that answer, but tell their status too late, need not be started", () => {
   const late = ["b", "c"].map((id): AgentView => ({ ...running(id), groups: new Map() }));
   expect(groupFindings("main", [running("a"), ...late]).flatMap(({ toDo }) => toDo ?? [])).toEqual([
-    `They run, but did not tell their status in time. If they are far away, give --timeout 10s. If their logs say that they wait for a repair: docs/why-stuck.md, "Their data is damaged".`,
+    `They run, but did not tell their status in time. If they are busy or far away, give --timeout 10s. If their logs say that they wait for a repair: docs/why-stuck.md, "Their data is damaged".`,
   ]);
   const far = ["b", "c"].map((id): AgentView => ({ ...elsewhere(id), groups: new Map() }));
   expect(groupFindings("main", [running("a"), ...far])).toEqual(

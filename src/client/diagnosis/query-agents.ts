@@ -303,10 +303,10 @@ export function findLeader(views: readonly AgentView[], group: string): KnownLea
   return leaders.toSorted((a, b) => b.term - a.term || a.by.length - b.by.length)[0];
 }
 
-/** If our own timeout ended the wait, a healthy agent may just be far away. `why`: as in {@link AgentView}. */
+/** If our own timeout ended the wait, a healthy agent may just be busy or far away. `why`: as in {@link AgentView}. */
 export function unlessFarAway(why: string, toDo: string): string {
   if (!/ within \d+ ms/.test(why)) return toDo;
-  return `The network may just be slow: first try a longer --timeout, like 10s. ${toDo}`;
+  return `The agent may just be busy, or the network slow: first try a longer --timeout, like 10s. ${toDo}`;
 }
 
 /** `why`: the error message, which names the address that was tried. */

@@ -17,7 +17,7 @@ const theyRun = "They run: see the other findings about them";
 
 /** For agents that answer and host a group, but give no status of it. A member that waits for its repair has none. */
 export const whyNoStatus =
-  'If they are far away, give --timeout 10s. If their logs say that they wait for a repair: docs/why-stuck.md, "Their data is damaged".';
+  'If they are busy or far away, give --timeout 10s. If their logs say that they wait for a repair: docs/why-stuck.md, "Their data is damaged".';
 
 export interface Voters {
   readonly views: readonly AgentView[];
