@@ -14,6 +14,8 @@ export class Applying {
   applied: LogIndex;
   /** Bytes of all entries applied since the snapshot that the group started from. */
   appliedBytes = 0;
+  /** A new command of a client was applied. The driver resets it. */
+  hasAnswered = false;
   readonly #state: AppliedState;
   readonly #observer: GroupObserver;
   readonly #lastAtStart: LogIndex;
@@ -88,6 +90,7 @@ export class Applying {
       const index = entryIndex(run.bytes, offset);
       assert(index === this.applied + 1, "entries are applied in order, each once");
       const answer = this.#state.apply(run.bytes, offset);
+      if (answer.length > 0 && !this.isReplaying) this.hasAnswered = true;
       this.applied = index;
       this.#observer.applied(run.bytes, offset, answer);
       const length = entryLength(run.bytes, offset);

@@ -103,6 +103,8 @@ export class Driver {
   readonly #searches = new LeaderSearches();
   readonly #slack = new Slack();
   #hibernatingCount = 0;
+  /** Groups that have applied a client's command since they last hibernated. */
+  readonly #used = new Set<GroupRunner>();
   /** Groups whose core was not woken yet, with their entries in the search queue. */
   readonly #notStarted = new Map<GroupRunner, LeaderSearch>();
   /** Groups to visit in the next turn, each once. */
@@ -296,7 +298,7 @@ export class Driver {
     const lateness = now - this.#deadlines.earliest;
     const awakeGroups = this.#groups.size - this.#notStarted.size - this.#hibernatingCount;
     this.#searches.wasLate(lateness, now);
-    this.#now.slack = this.#slack.update(lateness, awakeGroups, now);
+    this.#now.slack = this.#slack.update(lateness, awakeGroups, now, this.#used.size);
     for (
       let due = this.#deadlines.first();
       due !== undefined && due.deadline <= now;
@@ -370,6 +372,8 @@ export class Driver {
     // The group may have closed itself.
     if (!this.#hosts(group)) return;
     group.endTurn();
+    if (group.applying.hasAnswered && group.hibernation === undefined) this.#used.add(group);
+    group.applying.hasAnswered = false;
     if (!this.#notStarted.has(group)) this.#deadlines.set(group, group.nextDeadline);
   }
 
@@ -492,6 +496,7 @@ export class Driver {
         this.#schedule(group);
       },
       hibernated: (group, before, after) => {
+        if (after !== undefined) this.#used.delete(group);
         this.#hibernatingCount += Number(after !== undefined) - Number(before !== undefined);
         this.#pulse.replace(group, before, after, this.#now.monotonic);
       },
@@ -499,6 +504,7 @@ export class Driver {
         this.#groups.delete(group.name);
         if (group.pushed > group.durableThrough) this.#unsynced.set(group.name, group.pushed);
         this.#notStarted.delete(group);
+        this.#used.delete(group);
         this.#deadlines.remove(group);
       },
       failed: (error) => this.#fail(error),

@@ -1,5 +1,5 @@
 /**
- * How much longer groups wait for their peers while many groups keep this agent busy (D62). Then heartbeats come late, because the
+ * How much longer groups wait for their peers while several groups keep this agent busy (D62). Then heartbeats come late, because the
  * peers are as busy. Elections would add to the load and cause more of them, until hardly anything is decided. We judge the peers by
  * our own lateness, as Lifeguard does (Dadgar et al., 2018).
  */
@@ -8,10 +8,12 @@ import { limits } from "../core/limits.ts";
 
 /** A heartbeat and its answer each wait for a turn, a peer's turns may be longer than ours, and a follower may use only half of the slack. */
 const latenessFactor = 6;
-/** So many groups keep their timeouts. With slack for leader searches, idle groups would fail over more slowly. */
+/** So many groups without commands keep their timeouts. With slack for leader searches, idle groups would fail over more slowly. */
 const fewGroups = limits.searchingGroupsMax;
 /** The most slack for each further group. More lateness has another cause, like a pause. */
 const microsPerGroup = microsFromMs(5);
+/** The same for each group with commands, except the first. Each adds its own megabytes or signatures to a turn. */
+const microsPerUsedGroup = microsFromMs(200);
 /** Calls time out after this by default, so a failover should not wait longer. */
 const microsMax = microsFromMs(5000);
 
@@ -20,9 +22,13 @@ export class Slack {
   #updatedAt = 0;
 
   /** Call this at the start of a turn. The slack rises at once, and falls by half a second each second. */
-  update(lateness: number, awakeGroups: number, now: Micros): Micros {
+  update(lateness: number, awakeGroups: number, now: Micros, usedGroups = 0): Micros {
     const wanted = Math.max(latenessFactor * lateness, this.#micros - (now - this.#updatedAt) / 2);
-    this.#micros = Math.max(0, Math.min(wanted, (awakeGroups - fewGroups) * microsPerGroup, microsMax));
+    const allowed = Math.max(
+      (awakeGroups - fewGroups) * microsPerGroup,
+      (usedGroups - 1) * microsPerUsedGroup,
+    );
+    this.#micros = Math.max(0, Math.min(wanted, allowed, microsMax));
     this.#updatedAt = now;
     return Math.floor(this.#micros) as Micros;
   }

@@ -238,14 +238,18 @@ describe("many groups", () => {
 
 describe("the slack of a late agent", () => {
   /** The slack in milliseconds that a core sees in a turn that is `lateMs` late, and then once a second. */
-  function slacksMs(awake: number, hibernating: number, lateMs: number): number[] {
+  function slacksMs(awake: number, hibernating: number, lateMs: number, used = 0): number[] {
     const world = new World();
     const slacks: number[] = [];
     for (let at = 0; at < awake + hibernating; at++) {
       const name = groupName(`group-${at}`);
-      const group = world.driver.host({ ...world.hosting, name });
+      const state = Object.assign(new World().state, { apply: () => Uint8Array.of(1) });
+      const group = world.driver.host({ ...world.hosting, name, state });
       const { core } = world;
-      core.onWake = (_, { monotonic, slack }) => {
+      let hasCommand = at < used;
+      core.onWake = (out, { monotonic, slack }) => {
+        if (hasCommand) out.commits.push({ run: runOf(1, 1), digestAfter: false });
+        hasCommand = false;
         core.hibernation = at < awake ? undefined : { ...hibernation, present: [] };
         core.deadline = at < awake ? ((monotonic + 1e6) as Micros) : far;
         if (at === 0) slacks.push(slack! / 1000);
@@ -264,6 +268,14 @@ describe("the slack of a late agent", () => {
     ["is none for a few awake groups", 64, 100, 100, [0, 0, 0, 0]],
   ])("D62: %s", (_, awake, hibernating, lateMs, expected) => {
     expect(slacksMs(awake, hibernating, lateMs)).toEqual(expected);
+  });
+
+  it.each([
+    ["is none for one group with commands", 8, 1, 0],
+    ["grows with each further group with commands", 8, 3, 400],
+    ["ignores groups that hibernate since their commands", 2, 8, 200],
+  ])("D62: %s", (_, awake, used, expected) => {
+    expect(slacksMs(awake, 8 - awake, 100, used)[1]).toBe(expected);
   });
 
   it.each([

@@ -30,6 +30,13 @@ describe("a member that waits too long", () => {
     expect(member.sentOf("prepare")).toHaveLength(1);
   });
 
+  test("waits longer by the slack of a busy agent", () => {
+    const member = waiting();
+    member.slackMs = 1000;
+    expect(member.advance(viewChangeTimeoutMs + 900).core.complains).toBe(false);
+    expect(member.advance(200).core.complains).toBe(true);
+  });
+
   test("leaves the view once f + 1 members complain", () => {
     const member = waiting().advance(viewChangeTimeoutMs + 100);
     member.receive(2, complaint);

@@ -20,9 +20,10 @@ const starvingFactor = 32;
 
 // ── timeouts and complaints ──
 
-/** Doubles with every view that executes nothing, up to a limit, to suit a slow network (pitfall 44). */
-function viewChangeTimeout({ baseViewChangeTimeout, failedViews }: PbftState): Micros {
-  return (baseViewChangeTimeout * 2 ** Math.min(failedViews, limits.patienceDoublingsMax)) as Micros;
+/** Doubles with every view that executes nothing, up to a limit, to suit a slow network (pitfall 44). A busy agent adds its slack (D62). */
+function viewChangeTimeout({ baseViewChangeTimeout, failedViews, now }: PbftState): Micros {
+  const timeout = baseViewChangeTimeout * 2 ** Math.min(failedViews, limits.patienceDoublingsMax);
+  return (timeout + (now.slack ?? 0)) as Micros;
 }
 
 export function viewChangeDue(state: PbftState): Micros {
