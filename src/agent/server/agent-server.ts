@@ -79,6 +79,7 @@ export class AgentServer {
   readonly #refusals: { readonly members: Refusals; readonly strangers: Refusals };
   readonly #entrance: Entrance | undefined;
   readonly #largeCommands = new WeakMap<GroupHub, LargeCommands>();
+  readonly #busyWithLarge = new Set<LargeCommands>();
   /** Bytes of decided answers that are buffered, for all clients together. */
   #heldBytes = 0;
   #closed = false;
@@ -103,7 +104,7 @@ export class AgentServer {
   }
 
   largeCommandsOf(hub: GroupHub): LargeCommands {
-    const large = this.#largeCommands.get(hub) ?? new LargeCommands();
+    const large = this.#largeCommands.get(hub) ?? new LargeCommands(this.#busyWithLarge);
     this.#largeCommands.set(hub, large);
     return large;
   }

@@ -7,8 +7,8 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Three connections, with the sessions 1 to 3. The first has taken all the room. */
-function crowd() {
-  const large = new LargeCommands();
+function crowd(busy = new Set<LargeCommands>()) {
+  const large = new LargeCommands(busy);
   const admitted: number[] = [];
   const senders = [1, 2, 3].map((session) => {
     let sequence = 1;
@@ -49,4 +49,18 @@ test("commands stop counting when they may be lost, or if nothing is answered", 
   expect(admitted).toHaveLength(9);
   vi.advanceTimersByTime(3000);
   expect(admitted).toHaveLength(18);
+});
+
+test("busy groups share the room, and a stuck one can't take all of it", () => {
+  const busy = new Set<LargeCommands>();
+  const { large: stuck, first } = crowd(busy);
+  const fill = (large: LargeCommands): number => {
+    let count = 0;
+    while (large.admits(command(1, count + 1, 1_000_000), first)) count++;
+    return count;
+  };
+  const others = Array.from({ length: 10 }, () => new LargeCommands(busy));
+  expect(others.map(fill)).toEqual([5, 3, 3, 2, 2, 2, 2, 1, 1, 1]);
+  for (const large of [stuck, ...others]) large.forget(first);
+  expect(fill(new LargeCommands(busy))).toBe(9);
 });

@@ -6,7 +6,7 @@
 import { entrySequence, entrySession } from "../../core/entry.ts";
 import { limits } from "../../core/limits.ts";
 
-/** Above what a client may have in flight, so that a lone client never waits. */
+/** For all groups together. Above what a client may have in flight in one, so that a lone client of one group never waits. */
 const bytesMax = 2 * limits.inFlightBytesMax;
 const largeBytesMin = 16 * 1024;
 /** A connection may have one command of this size in flight without waiting: all its other calls would wait, too. */
@@ -24,11 +24,17 @@ export class LargeCommands {
   readonly #line = new Set<Resume>();
   #hasTurn: Resume | undefined;
   #timer: NodeJS.Timeout | undefined;
+  readonly #busy: Set<LargeCommands>;
+
+  /** `busy`: those of the agent's groups that have bytes in flight. */
+  constructor(busy: Set<LargeCommands>) {
+    this.#busy = busy;
+  }
 
   /** False: the command must wait until `owner` is called. */
   admits(command: Uint8Array, owner: Resume): boolean {
     if (command.length < largeBytesMin) return true;
-    const isCrowded = this.#byteLength >= bytesMax || (this.#line.size > 0 && owner !== this.#hasTurn);
+    const isCrowded = this.#isFull || (this.#line.size > 0 && owner !== this.#hasTurn);
     if (isCrowded && (command.length > modestBytesMax || this.#hasInFlight(owner))) {
       this.#line.add(owner);
       this.#watch();
@@ -39,7 +45,7 @@ export class LargeCommands {
     const counted = isCrowded ? 0 : command.length;
     // A client may resend a command. Its copies add up, and one answer releases them all.
     this.#inFlight.set(key, { owner, byteLength: counted + (this.#inFlight.get(key)?.byteLength ?? 0) });
-    this.#byteLength += counted;
+    this.#count(counted);
     return true;
   }
 
@@ -53,6 +59,17 @@ export class LargeCommands {
     for (const [key, command] of this.#inFlight) if (command.owner === owner) this.#release(key);
   }
 
+  /** Busy groups get equal shares, and at least one command each. With one line for all, a slow group would hold up the others. */
+  get #isFull(): boolean {
+    return this.#byteLength * this.#busy.size >= bytesMax;
+  }
+
+  #count(byteLength: number): void {
+    this.#byteLength += byteLength;
+    if (this.#byteLength > 0) this.#busy.add(this);
+    else this.#busy.delete(this);
+  }
+
   #hasInFlight(owner: Resume): boolean {
     for (const command of this.#inFlight.values()) if (command.owner === owner) return true;
     return false;
@@ -62,7 +79,7 @@ export class LargeCommands {
     const command = this.#inFlight.get(key);
     if (command === undefined) return;
     this.#inFlight.delete(key);
-    this.#byteLength -= command.byteLength;
+    this.#count(-command.byteLength);
     // Later, because the group is in the middle of its turn.
     if (this.#line.size > 0 && command.byteLength > 0) setImmediate(() => this.#giveTurns());
   }
@@ -71,7 +88,7 @@ export class LargeCommands {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     for (const resume of this.#line) {
-      if (this.#byteLength >= bytesMax) break;
+      if (this.#isFull) break;
       this.#line.delete(resume);
       this.#hasTurn = resume;
       resume();
@@ -84,7 +101,7 @@ export class LargeCommands {
   #watch(): void {
     this.#timer ??= setTimeout(() => {
       this.#inFlight.clear();
-      this.#byteLength = 0;
+      this.#count(-this.#byteLength);
       this.#giveTurns();
     }, lostMs).unref();
   }
