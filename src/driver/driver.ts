@@ -298,7 +298,7 @@ export class Driver {
     const lateness = now - this.#deadlines.earliest;
     const awakeGroups = this.#groups.size - this.#notStarted.size - this.#hibernatingCount;
     this.#searches.wasLate(lateness, now);
-    this.#now.slack = this.#slack.update(lateness, awakeGroups, now, this.#used.size);
+    this.#now.slack = this.#slack.update(lateness, awakeGroups, this.#used.size, now);
     for (
       let due = this.#deadlines.first();
       due !== undefined && due.deadline <= now;

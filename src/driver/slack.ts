@@ -22,7 +22,7 @@ export class Slack {
   #updatedAt = 0;
 
   /** Call this at the start of a turn. The slack rises at once, and falls by half a second each second. */
-  update(lateness: number, awakeGroups: number, now: Micros, usedGroups = 0): Micros {
+  update(lateness: number, awakeGroups: number, usedGroups: number, now: Micros): Micros {
     const wanted = Math.max(latenessFactor * lateness, this.#micros - (now - this.#updatedAt) / 2);
     const allowed = Math.max(
       (awakeGroups - fewGroups) * microsPerGroup,

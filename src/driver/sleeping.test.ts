@@ -274,7 +274,7 @@ describe("the slack of a late agent", () => {
     ["is none for one group with commands", 8, 1, 0],
     ["grows with each further group with commands", 8, 3, 400],
     ["ignores groups that hibernate since their commands", 2, 8, 200],
-  ])("D62: %s", (_, awake, used, expected) => {
+  ])("pitfall 23: D62: %s", (_, awake, used, expected) => {
     expect(slacksMs(awake, 8 - awake, 100, used)[1]).toBe(expected);
   });
 

@@ -34,7 +34,7 @@ test("R105: a voter that gave way to one that can't win campaigns again", () => 
   expect(cluster.leader).toBeDefined();
 });
 
-test("R105: the only voter that reaches a quorum gives way once, though the others keep asking", () => {
+test("pitfall 23: R105: the only voter that reaches a quorum gives way once, though the others keep asking", () => {
   const cluster = new TestCluster({ voters: 5 }).start();
   const others = cluster.agents.slice(0, -1);
   for (const one of others) for (const other of others) cluster.cut.add(`${one.id}>${other.id}`);
