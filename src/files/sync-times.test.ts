@@ -52,3 +52,11 @@ test("a slow sync is forgotten after enough others", () => {
   times.add(0.123);
   expect(times.report()?.maxMs).toBe(0.12);
 });
+
+test("all clients get the same report, until the next sync ends", () => {
+  const times = new SyncTimes();
+  times.add(1);
+  expect(times.report()).toBe(times.report());
+  times.add(2);
+  expect(times.report()).toMatchObject({ count: 2, maxMs: 2 });
+});

@@ -23,6 +23,8 @@ export class SyncTimes {
   /** All syncs since the agent started. */
   readonly histogram: Histogram = new Histogram();
   #count = 0;
+  /** Kept until the next sync ends: every status for a client has it, and sorting costs as much as all the rest. */
+  #report: SyncReport | undefined;
   #tell: (() => void) | undefined;
 
   /** Call it when a sync begins, and the returned function when it ends. Times must come from one monotonic clock. */
@@ -55,13 +57,14 @@ export class SyncTimes {
   add(ms: number): void {
     this.#times[this.#count % this.#times.length] = ms;
     this.#count += 1;
+    this.#report = undefined;
     this.histogram.add(ms);
   }
 
   /** Undefined before the first sync. */
   report(): SyncReport | undefined {
-    const count = Math.min(this.#count, this.#times.length);
-    return count === 0 ? undefined : syncReport(this.#times.subarray(0, count));
+    if (this.#count > 0) this.#report ??= syncReport(this.#times.subarray(0, this.#count));
+    return this.#report;
   }
 }
 
