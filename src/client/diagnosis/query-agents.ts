@@ -15,8 +15,9 @@ import { tokenOfEnvironment } from "../../net/token.ts";
 
 /** Time limit for one agent's status, so that a hanging agent does not delay the answers of the others. */
 export const answerMsMax = 1500;
-/** An agent may host thousands of groups; we query this many at a time. */
-const groupsAtOnce = 32;
+/** An agent may host thousands of groups; we query this many at a time. Each batch waits for two turns of a busy agent. */
+const groupsAtOnce = 256;
+const groupsByDefault = 32;
 
 /** Asks for the status of every group. With thousands of groups, that takes seconds. */
 export const allGroups: unique symbol = Symbol("all groups");
@@ -44,7 +45,7 @@ export interface AgentView {
 }
 
 interface QueryOptions {
-  /** Ask for the status of this group only. Default: the first `groupsAtOnce` groups. */
+  /** Ask for the status of this group only. Default: the first `groupsByDefault` groups. */
   readonly group?: GroupSelector;
   /** Agents to ask if none of the first answers, or knows the members. */
   readonly others?: readonly AgentPlace[];
@@ -162,7 +163,7 @@ export async function queryAgent(
     const names =
       typeof group === "string"
         ? [group]
-        : report.groups.slice(0, group === allGroups ? Infinity : groupsAtOnce);
+        : report.groups.slice(0, group === allGroups ? Infinity : groupsByDefault);
     const statuses: (GroupStatus | undefined)[] = [];
     while (statuses.length < names.length) {
       const some = names.slice(statuses.length, statuses.length + groupsAtOnce);
