@@ -8,7 +8,7 @@ export const metrics = {
   process_resident_memory_bytes: ["gauge", "Memory of the agent's process."],
   quorate_disk_sync_seconds: [
     "histogram",
-    "How long the disk took to store what was written. Every decision waits for that.",
+    "How long the agent waited for a sync: for the disk, then for its own event loop. Every decision waits for that.",
   ],
   quorate_disk_syncing_seconds: [
     "gauge",

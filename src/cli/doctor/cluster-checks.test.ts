@@ -153,6 +153,12 @@ describe("problems:", () => {
   });
 });
 
+test("slow syncs in an agent are not blamed on its disk alone", () => {
+  const syncs = { count: 100, medianMs: 40, p99Ms: 55, maxMs: 60 };
+  const advice = clusterFindings([running("a", { report: { syncs } })]).flatMap(({ toDo }) => toDo ?? []);
+  expect(advice).toEqual([expect.stringContaining("CPU")]);
+});
+
 test("an agent that was only waited for too briefly may be far away", () => {
   const late = { ...silent("b", false), why: silentAgent("127.0.0.1:7409", 1500).message };
   const advice = (...views: AgentView[]): string => JSON.stringify(clusterFindings(views));

@@ -57,7 +57,9 @@ export function clusterFindings(
   }
   for (const { id, report } of running) {
     if (report?.syncs === undefined) continue;
-    findSyncTimes(found, report.syncs, `the newest ${report.syncs.count} of its journal`, `${id}: `);
+    const toDo =
+      "A busy agent notices its end late: if doctor finds the disk itself fast, check the agent's CPU load. Otherwise use a faster disk.";
+    findSyncTimes(found, report.syncs, `the newest ${report.syncs.count} of its journal`, toDo, `${id}: `);
   }
   return found.list;
 }

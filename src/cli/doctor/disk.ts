@@ -78,7 +78,12 @@ export function diskFindings(of: string, { fileSystem, freeBytes, probed }: Disk
   else found.fine(fileSystem === undefined ? room : `${fileSystem}, ${room}`);
   switch (probed.kind) {
     case "synced":
-      findSyncTimes(found, probed.syncs, `${probed.syncs.count} probed`);
+      findSyncTimes(
+        found,
+        probed.syncs,
+        `${probed.syncs.count} probed`,
+        "Use a faster disk, or find out what keeps it busy.",
+      );
       break;
     case "hangs":
       found.problem(
@@ -99,13 +104,15 @@ export function diskFindings(of: string, { fileSystem, freeBytes, probed }: Disk
 }
 
 /** `note`: which syncs were measured. `whose`: a prefix with the agent's name, if the heading lacks it. */
-export function findSyncTimes(found: Findings, syncs: SyncReport, note: string, whose = ""): void {
+export function findSyncTimes(
+  found: Findings,
+  syncs: SyncReport,
+  note: string,
+  toDo: string,
+  whose = "",
+): void {
   const what = `${whose}a sync takes ${duration(syncs.medianMs)}, one in a hundred ${duration(syncs.p99Ms)} (${note})`;
   const usual = syncs.count < manySyncs ? syncs.medianMs : syncs.p99Ms;
   if (usual <= slowSyncMs) found.fine(what);
-  else
-    found.warning(
-      what,
-      "Every decision waits for a sync. Use a faster disk, or find out what keeps it busy.",
-    );
+  else found.warning(what, `Every decision waits for a sync. ${toDo}`);
 }
