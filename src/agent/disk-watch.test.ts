@@ -1,6 +1,7 @@
 /** What an agent logs about its disk, and when it hands over leadership. The test controls time and disk. */
 import { expect, test } from "vitest";
 import { ManualTime } from "../../test/support/manual-time.ts";
+import type { Micros } from "../core/ids.ts";
 import { DiskWatch } from "./disk-watch.ts";
 
 function watched(): {
@@ -77,6 +78,15 @@ test("a hanging disk is logged once, and so is its recovery", () => {
     "the disk hangs",
     "the disk responds again, after a sync that took 29500 ms or more",
   ]);
+});
+
+test("a sync that ended while the event loop stood still is no hanging disk", () => {
+  const { time, disk, told } = watched();
+  disk.syncingMs = 1200;
+  // The loop runs its timers first, and then learns that the sync has ended.
+  time.at(1_000_000 as Micros, () => void (disk.syncingMs = 0));
+  time.pass(2000);
+  expect(told).toEqual([]);
 });
 
 test("an agent with a full disk hands over its leadership, but not over and over if the others' disks are full, too", () => {

@@ -53,14 +53,20 @@ export class DiskWatch {
   }
 
   #wait(): void {
-    this.#stop = this.#scheduler.at(this.#inMs(limits.syncMsMax), () => {
-      const isFull = this.#disk.isFull();
-      const syncingMs = this.#disk.syncingMs();
-      this.#noteRoom(isFull);
-      this.#noteSync(syncingMs);
-      if (isFull) this.#wait();
-      else this.#rest();
-    });
+    // Timers run before input. After a stall, the event loop must first learn which syncs have ended.
+    this.#stop = this.#scheduler.at(this.#inMs(limits.syncMsMax), () =>
+      this.#scheduler.soon(() => this.#check()),
+    );
+  }
+
+  #check(): void {
+    if (this.#isClosed) return;
+    const isFull = this.#disk.isFull();
+    const syncingMs = this.#disk.syncingMs();
+    this.#noteRoom(isFull);
+    this.#noteSync(syncingMs);
+    if (isFull) this.#wait();
+    else this.#rest();
   }
 
   /** Sleeps until a sync is in progress. None is missed: an earlier one has ended, or is still in progress. */
