@@ -134,9 +134,11 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
     const index = inUseBy === undefined ? baseSnapshotIn(records) : undefined;
     if (index !== undefined) needed.push({ group, index });
   };
-  const report = await withDisk(join(folder, "journal"), async (disk) =>
-    inspectJournal(disk, journal, checksum, noteNeeded),
-  );
+  const inspect = async (): Promise<JournalReport> =>
+    withDisk(join(folder, "journal"), async (disk) => inspectJournal(disk, journal, checksum, noteNeeded));
+  let report = await inspect();
+  // If the agent has filled one segment after we read it, and begun the next, blocks seem to be missing. Real damage stays.
+  if (!report.sound && inUseBy !== undefined) report = await inspect();
   const snapshots = await snapshotsIn(snapshotFolderOf(folder));
   const finished = snapshots.filter(({ state }) => state !== "unfinished");
   const missingSnapshots = needed.filter(

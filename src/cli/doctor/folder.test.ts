@@ -15,8 +15,9 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../../test/support/child.ts";
 import { TestKeys } from "../../../test/support/keys.ts";
-import { temporaryFolder } from "../../../test/support/runtime.ts";
+import { temporaryFolder, until } from "../../../test/support/runtime.ts";
 import { AgentRuntime } from "../../agent/agent.ts";
+import { NodeDisk } from "../../files/node-disk.ts";
 import { createClusterFolder } from "../cluster/cluster-folder.ts";
 import { localAgents } from "../cluster/free-ports.ts";
 import { makeMissingKeys } from "../keys/key-folder.ts";
@@ -192,4 +193,13 @@ describe("an agent that runs", () => {
     expect(await holder.line()).toBe("open");
     expect((await found()).at(-1)).toMatch(/^problem: process \d+ runs it, but its socket .* is gone$/);
   });
+});
+
+test("a journal that its agent changes while we read it is not called damaged", async () => {
+  const agent = await run(place);
+  agent.host({ name: "main", mechanism: "raft", members: [place.id], machines: {} });
+  await until(() => agent.syncTimes.report() !== undefined, "its journal has a block");
+  // The first look misses what the agent has written.
+  using _list = vi.spyOn(NodeDisk.prototype, "list").mockReturnValueOnce([]);
+  expect(await found()).toEqual([]);
 });
