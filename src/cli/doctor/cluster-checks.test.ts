@@ -159,6 +159,12 @@ test("slow syncs in an agent are not blamed on its disk alone", () => {
   expect(advice).toEqual([expect.stringContaining("CPU")]);
 });
 
+test("agents that hold their data folders and don't answer need not be started", () => {
+  expect(clusterFindings([{ ...silent("a"), isHeld: true }])).toMatchObject([
+    { level: "problem", toDo: expect.stringMatching(/^They run.*--timeout/) as string },
+  ]);
+});
+
 test("an agent that was only waited for too briefly may be far away", () => {
   const late = { ...silent("b", false), why: silentAgent("127.0.0.1:7409", 1500).message };
   const advice = (...views: AgentView[]): string => JSON.stringify(clusterFindings(views));

@@ -67,7 +67,10 @@ export function clusterFindings(
 /** Agents given by address are expected to run; a folder may be examined while its agent is stopped. */
 function explainSilence(found: Findings, views: readonly AgentView[], start: string): void {
   if (views.length === 0 || views.some(({ isLocal }) => isLocal)) {
-    found.warning("none of them answers, so their groups were not checked", `Start them: ${start}`);
+    const what = "none of them answers, so their groups were not checked";
+    if (views.some(({ isHeld }) => isHeld === true))
+      found.problem(what, "They run, but are busy or hang: try a longer --timeout, and see their logs.");
+    else found.warning(what, `Start them: ${start}`);
     return;
   }
   for (const { id, address, why, denied } of views) {

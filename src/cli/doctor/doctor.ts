@@ -13,6 +13,7 @@ import { remotePlace, type AgentPlace } from "../../client/diagnosis/agent-place
 import { type Tell, withProgress } from "../terminal/progress.ts";
 import {
   allGroups,
+  isRunning,
   queryAgent,
   queryAgents,
   answerMsMax,
@@ -113,8 +114,8 @@ async function lossFindings(folder: AgentFolder, timeoutMs: number): Promise<rea
   if (isElsewhere !== true) {
     // If other folders know its address, `quorate` made it.
     const mayBeEmbedded = address === "" && !existsSync(clusterFileIn(dataFolder));
-    const running = mayBeEmbedded ? (await queryAgent(placeOf(folder), timeoutMs)).report : undefined;
-    if (running !== undefined) return embeddedFindings({ ...folder, id: running.agent });
+    const view = mayBeEmbedded ? await queryAgent(placeOf(folder), timeoutMs) : undefined;
+    if (view !== undefined && isRunning(view)) return embeddedFindings({ ...folder, id: view.id });
     reportDataProblem(found, lost);
     return found.list;
   }

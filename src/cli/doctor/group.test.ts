@@ -373,6 +373,8 @@ test("members that answer, but tell their status too late, need not be started",
 test.each<[string, AgentView]>([
   ["has a contradicting log", running("b", { status: { contradiction } })],
   ["is suspended", { ...silent("b"), isHeld: true }],
+  ["greets too late", { ...silent("b", false), why: "No agent answers at 127.0.0.1:7409 within 1500 ms." }],
+  ["falls silent", { ...silent("b", false), why: "No agent answers there: it was silent for 1500 ms." }],
   ["has a hanging disk", running("b", { report: { diskHangsMs: 5000 } })],
   ["lacks the group", { ...running("b", { report: { groups: [] } }), groups: new Map() }],
 ])("a needed voter that %s is neither late nor to be started", (_, view) => {

@@ -249,6 +249,13 @@ export function mayRunUnseen(view: AgentView): boolean {
   return isRemote(view) || view.denied !== undefined;
 }
 
+/** It answers, refuses us, or holds its data folder. Or it is late: on this machine, a stopped agent refuses at once. */
+export function isRunning(view: AgentView): boolean {
+  const { report, denied, isHeld, why } = view;
+  const isLate = !isRemote(view) && / (within|silent for) \d+ ms/.test(why);
+  return (report ?? denied) !== undefined || isHeld === true || isLate;
+}
+
 /** The agents to which this one reports a working link. */
 export function linkedAgents({ links = [] }: StatusReport): readonly string[] {
   return links.filter(({ up }) => up).map(({ id }) => id);

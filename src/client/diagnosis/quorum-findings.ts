@@ -8,6 +8,7 @@ import type { Findings } from "./findings.ts";
 import {
   type AgentView,
   agentsReaching,
+  isRunning,
   type KnownLeader,
   mayRunUnseen,
   votersMadeAnew,
@@ -99,11 +100,9 @@ function isFoundedApart(one: GroupStatus, other: GroupStatus): boolean {
   return one.mechanism !== other.mechanism || !areSameNames(one.members, other.members);
 }
 
-/** Each answers us or others, refuses us, or holds its data folder. */
+/** As we see ourselves, or as others say. */
 function allRun(ids: readonly string[], views: readonly AgentView[]): boolean {
-  const running = views.filter(
-    ({ report, denied, isHeld }) => (report ?? denied) !== undefined || isHeld === true,
-  );
+  const running = views.filter((view) => isRunning(view));
   return ids.every((id) => running.some((view) => view.id === id) || agentsReaching(id, views).length > 0);
 }
 
