@@ -62,6 +62,7 @@ export class GroupUse implements Subscriber {
   }
 
   closed(): void {
+    this.#large.forget(this.#resume);
     this.#connection.groupClosed(this.hub);
   }
 }

@@ -1,6 +1,9 @@
 /** Goal: connections take turns with large commands, and none waits for ever. Method: senders that always have more, and a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { command } from "../../../test/support/raw-client.ts";
+import { hosted } from "../test-hub.ts";
+import type { ClientConnection } from "./client-connection.ts";
+import { GroupUse } from "./group-use.ts";
 import { LargeCommands } from "./large-commands.ts";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -63,4 +66,14 @@ test("busy groups share the room, and a stuck one can't take all of it", () => {
   expect(others.map(fill)).toEqual([5, 3, 3, 2, 2, 2, 2, 1, 1, 1]);
   for (const large of [stuck, ...others]) large.forget(first);
   expect(fill(new LargeCommands(busy))).toBe(9);
+});
+
+test("a group that is closed with a command in flight gives its share back", () => {
+  const busy = new Set<LargeCommands>();
+  const { hub } = hosted();
+  const connection = { groupClosed: () => {} } as unknown as ClientConnection;
+  new GroupUse(connection, hub, new LargeCommands(busy)).admits(command(1, 1, 1_000_000));
+  expect(busy.size).toBe(1);
+  hub.close();
+  expect(busy.size).toBe(0);
 });
