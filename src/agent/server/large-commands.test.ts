@@ -77,3 +77,35 @@ test("a group that is closed with a command in flight gives its share back", () 
   hub.close();
   expect(busy.size).toBe(0);
 });
+
+/** A connection has filled its half of the room in a group that answers nothing. Another group has one command in flight. */
+function besideStuck() {
+  const busy = new Set<LargeCommands>();
+  const [other, stuck] = [new LargeCommands(busy), new LargeCommands(busy)];
+  const occupy = (): boolean => other.admits(command(1, 1, 1_000_000), () => {});
+  occupy();
+  let count = 0;
+  const send = (): void => {
+    while (stuck.admits(command(2, count + 1, 1_000_000), send)) count++;
+  };
+  send();
+  expect(count).toBe(5);
+  return { other, occupy, admitted: () => count };
+}
+
+test("a connection that waits for a stuck group goes on once the other groups have finished", () => {
+  const { other, admitted } = besideStuck();
+  other.settled(1, 1);
+  vi.advanceTimersByTime(1);
+  expect(admitted()).toBe(9);
+});
+
+test("a group that finishes and starts again does not keep lost commands of another counting", () => {
+  const { other, occupy, admitted } = besideStuck();
+  for (let second = 0; second < 3; second++) {
+    other.settled(1, 1);
+    occupy();
+    vi.advanceTimersByTime(1000);
+  }
+  expect(admitted()).toBe(10);
+});

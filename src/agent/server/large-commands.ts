@@ -67,7 +67,12 @@ export class LargeCommands {
   #count(byteLength: number): void {
     this.#byteLength += byteLength;
     if (this.#byteLength > 0) this.#busy.add(this);
-    else this.#busy.delete(this);
+    else if (this.#busy.delete(this) && this.#busy.size > 0) setImmediate(() => this.#offerShare());
+  }
+
+  /** The shares of the others have grown. A stuck one would not notice, and its connections may have calls for other groups. */
+  #offerShare(): void {
+    for (const other of this.#busy) if (!other.#isFull) other.#giveTurns();
   }
 
   #hasInFlight(owner: Resume): boolean {
