@@ -419,7 +419,9 @@ function replicaStatuses(state: PbftState): readonly ReplicaStatus[] {
 
 function nextDeadline(state: PbftState): Micros {
   const { newViewDue, statusDue, flushDue } = state;
-  return Math.min(newViewDue, viewChangeDue(state), forwardDue(state), statusDue, flushDue) as Micros;
+  // Falling slack can move this into the past. That would look like lateness, and earn new slack.
+  const complaintDue = Math.max(viewChangeDue(state), state.now.monotonic);
+  return Math.min(newViewDue, complaintDue, forwardDue(state), statusDue, flushDue) as Micros;
 }
 
 /** This agent was suspended: restart the timeouts, because messages that arrived in time may still be unread. */

@@ -37,6 +37,15 @@ describe("a member that waits too long", () => {
     expect(member.advance(200).core.complains).toBe(true);
   });
 
+  test("complains at once if the slack has fallen, and does not look late", () => {
+    const member = waiting();
+    member.slackMs = 1000;
+    member.advance(viewChangeTimeoutMs + 900).slackMs = 0;
+    member.receive(2, status({}));
+    expect(member.core.deadline).toBe(member.now.monotonic);
+    expect(member.advance(0).core.complains).toBe(true);
+  });
+
   test("leaves the view once f + 1 members complain", () => {
     const member = waiting().advance(viewChangeTimeoutMs + 100);
     member.receive(2, complaint);
