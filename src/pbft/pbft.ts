@@ -211,7 +211,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const state = this.#state.begin(now, out);
     if (!state.woken) this.#wakeFirst();
     else if (now.monotonic < state.deadline) return;
-    else if (now.monotonic - state.deadline > state.baseViewChangeTimeout / 2) restartTimeouts(state);
+    else if (wasSuspended(state)) restartTimeouts(state);
     else this.#handleTimeouts();
     this.#finish();
   }
@@ -422,6 +422,11 @@ function nextDeadline(state: PbftState): Micros {
   // Falling slack can move this into the past. That would look like lateness, and earn new slack.
   const complaintDue = Math.max(viewChangeDue(state), state.now.monotonic);
   return Math.min(newViewDue, complaintDue, forwardDue(state), statusDue, flushDue) as Micros;
+}
+
+/** A busy agent is late in every turn, so it allows for its slack. Not in a view change: it would leave the next view for good. */
+function wasSuspended({ now, deadline, baseViewChangeTimeout, isActive }: PbftState): boolean {
+  return now.monotonic - deadline > baseViewChangeTimeout / 2 + (isActive ? (now.slack ?? 0) : 0);
 }
 
 /** This agent was suspended: restart the timeouts, because messages that arrived in time may still be unread. */

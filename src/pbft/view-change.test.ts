@@ -37,6 +37,16 @@ describe("a member that waits too long", () => {
     expect(member.advance(200).core.complains).toBe(true);
   });
 
+  test("complains although every turn of its busy agent is late", () => {
+    const member = waiting();
+    member.slackMs = 1000;
+    for (let turn = 0; turn < 3; turn++) {
+      member.timeMs += 500;
+      member.wake();
+    }
+    expect(member.core.complains).toBe(true);
+  });
+
   test("complains at once if the slack has fallen, and does not look late", () => {
     const member = waiting();
     member.slackMs = 1000;
@@ -123,6 +133,15 @@ describe("a member that waits too long", () => {
     member.wake();
     member.advance(viewChangeTimeoutMs - 20);
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
+  });
+
+  test("keeps waiting for the new view after a pause that its slack covers", () => {
+    const member = TestMember.woken({ place: 2 });
+    for (const place of [0, 3]) member.receive(place, member.messages.viewChange(place, 2));
+    member.slackMs = 2000;
+    member.timeMs += 1000;
+    member.wake();
+    expect(viewOf(member)).toBe("left 2");
   });
 });
 
