@@ -103,7 +103,7 @@ export class Driver {
   readonly #searches = new LeaderSearches();
   readonly #slack = new Slack();
   #hibernatingCount = 0;
-  /** Groups that have applied a client's command since they last hibernated. */
+  /** Groups that have applied a client's command since they last hibernated. PBFT groups never hibernate. */
   readonly #used = new Set<GroupRunner>();
   /** Groups whose core was not woken yet, with their entries in the search queue. */
   readonly #notStarted = new Map<GroupRunner, LeaderSearch>();
@@ -372,7 +372,8 @@ export class Driver {
     // The group may have closed itself.
     if (!this.#hosts(group)) return;
     group.endTurn();
-    if (group.applying.hasAnswered && group.hibernation === undefined) this.#used.add(group);
+    if (group.hibernation !== undefined) this.#used.delete(group);
+    else if (group.applying.hasAnswered) this.#used.add(group);
     group.applying.hasAnswered = false;
     if (!this.#notStarted.has(group)) this.#deadlines.set(group, group.nextDeadline);
   }
@@ -496,7 +497,6 @@ export class Driver {
         this.#schedule(group);
       },
       hibernated: (group, before, after) => {
-        if (after !== undefined) this.#used.delete(group);
         this.#hibernatingCount += Number(after !== undefined) - Number(before !== undefined);
         this.#pulse.replace(group, before, after, this.#now.monotonic);
       },
