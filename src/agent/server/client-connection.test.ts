@@ -202,8 +202,8 @@ describe("a client that reads more slowly than it asks:", () => {
     for (let number = 1; number <= 1000; number++) {
       send("changes", (writer) => writer.uint32(number).uint53(1).raw(question));
     }
+    await until(() => read > 1, "the first are answered");
     await pause(200);
-    expect(read).toBeGreaterThan(1);
     expect(read).toBeLessThan(30);
     expect(isClosed()).toBe(false);
     socket.destroy();
