@@ -77,6 +77,8 @@ export class SimulatedAgent {
   readsWaiting = 0;
   /** The end of the driver's pause after a peer's snapshot found no room, in simulated time. */
   refusesSnapshotsUntil = 0;
+  /** The slack that the driver granted with the last input (R104). */
+  slackMicros = 0;
   /** Wire version; the newest after a restart. */
   version: WireVersion;
   /**
@@ -502,7 +504,7 @@ export class SimulatedAgent {
         this.#messageWatch = this.#newWatch();
         this.#stage.checker.restarted(this.index, core);
         this.#stage.trace?.started(this.name, core);
-        return watchCore(core, this.#beforeInput, () => this.#afterInput(core));
+        return watchCore(core, this.#beforeInput, (now) => this.#afterInput(core, now.slack));
       },
       anew: removedAt !== undefined,
       state: this.#applied,
@@ -529,7 +531,8 @@ export class SimulatedAgent {
     this.#noteInput(inputNumbers[input], from, message);
   };
 
-  #afterInput(core: SimulatedCore): void {
+  #afterInput(core: SimulatedCore, slackMicros = 0): void {
+    this.slackMicros = slackMicros;
     this.#messageWatch.afterInput(core.term);
     const { checker, names } = this.#stage;
     const hasStepped = checker.stepped(this.index, core);

@@ -2,7 +2,7 @@
  * Wrappers around an agent's core, journal, state and state machines. They pass calls on and inform the checks, the trace and the
  * running hash, so that the code under test needs no hooks.
  */
-import type { LogCore, Outbox } from "../../core/boundary.ts";
+import type { LogCore, Now, Outbox } from "../../core/boundary.ts";
 import { concatBytes } from "../../core/bytes.ts";
 import { crc32 } from "../../core/checksum.ts";
 import type { AgentId, GroupName, LogIndex } from "../../core/ids.ts";
@@ -86,7 +86,7 @@ function delegateOf(inner: object): object {
 export function watchCore(
   core: SimulatedCore,
   before: (input: CoreInput, peer: AgentId | undefined, message: LogMessage | LogPromise | undefined) => void,
-  after: () => void,
+  after: (now: Now) => void,
 ): SimulatedCore {
   const watched = (input: CoreInput): Callable => {
     const take = core[input] as Callable;
@@ -98,7 +98,7 @@ export function watchCore(
         input === "receive" ? (message as LogMessage | LogPromise) : undefined,
       );
       const result = Reflect.apply(take, core, given);
-      after();
+      after(given.at(-2) as Now);
       return result;
     };
   };

@@ -24,7 +24,7 @@ export function lateMessageMicros({ links }: SimulationOptions): number {
 interface Problem {
   readonly what: string;
   readonly since: number;
-  /** Extra time because the group hibernated meanwhile. */
+  /** Extra time because the group hibernated meanwhile, or had slack. */
   readonly extraMicros: number;
 }
 
@@ -96,8 +96,9 @@ export class LeaderWatch {
     // While a group hibernates, agents notice silence only from pulse to pulse: one pulse starts the count, and another one ends it.
     const sleep = agent.core?.hibernation;
     const asleep = sleep === undefined ? 0 : sleep.silence + 2 * sleep.pulseInterval;
-    if (before?.what !== what) return { what, since: now, extraMicros: asleep };
-    const extraMicros = Math.max(before.extraMicros, asleep);
+    const extra = asleep + agent.slackMicros;
+    if (before?.what !== what) return { what, since: now, extraMicros: extra };
+    const extraMicros = Math.max(before.extraMicros, extra);
     const { options } = this.#stage;
     const [, timeoutMs] = options.log.electionTimeoutMs;
     if (now - before.since > timeoutsMax * timeoutMs * 1000 + extraMicros + lateMessageMicros(options))
