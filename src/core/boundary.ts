@@ -14,7 +14,7 @@ import type { WireVersion } from "./wire-version.ts";
 export interface Now {
   readonly monotonic: Micros;
   readonly wall: Micros;
-  /** How much longer to wait for peers, because several groups keep this agent busy. Absent: no longer. */
+  /** How much longer to wait for peers, because this agent is busy or starved of CPU. Absent: no longer. */
   readonly slack?: Micros;
 }
 

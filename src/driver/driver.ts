@@ -24,7 +24,7 @@ import { Queue } from "../core/queue.ts";
 import { restoringState } from "./restoring.ts";
 import { runToEnd } from "../core/steps.ts";
 import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
-import { Slack } from "./slack.ts";
+import { Slack, Stalls } from "./slack.ts";
 import { Slots } from "./slots.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { timeSlice } from "./time-slice.ts";
@@ -102,6 +102,7 @@ export class Driver {
   readonly #pulse: Pulse<GroupRunner>;
   readonly #searches = new LeaderSearches();
   readonly #slack = new Slack();
+  readonly #stalls = new Stalls();
   #hibernatingCount = 0;
   /** Groups that have applied a client's command since they last hibernated. PBFT groups never hibernate. */
   readonly #used = new Set<GroupRunner>();
@@ -298,7 +299,10 @@ export class Driver {
     const lateness = now - this.#deadlines.earliest;
     const awakeGroups = this.#groups.size - this.#notStarted.size - this.#hibernatingCount;
     this.#searches.wasLate(lateness, now);
-    this.#now.slack = this.#slack.update(lateness, awakeGroups, this.#used.size, now);
+    this.#now.slack = Math.max(
+      this.#slack.update(lateness, awakeGroups, this.#used.size, now),
+      this.#stalls.update(this.#earliest, this.#groups.size, now),
+    ) as Micros;
     for (
       let due = this.#deadlines.first();
       due !== undefined && due.deadline <= now;

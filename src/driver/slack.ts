@@ -1,7 +1,7 @@
 /**
- * How much longer groups wait for their peers while several groups keep this agent busy (D62). Then heartbeats come late, because the
- * peers are as busy. Elections would add to the load and cause more of them, until hardly anything is decided. We judge the peers by
- * our own lateness, as Lifeguard does (Dadgar et al., 2018).
+ * How much longer groups wait for their peers while several groups keep this agent busy (D62), or it is starved of CPU (D63). Then
+ * heartbeats come late, because the peers are as slow. Elections would add to the load and cause more of them, until hardly anything
+ * is decided. We judge the peers by our own lateness, as Lifeguard does (Dadgar et al., 2018).
  */
 import { microsFromMs, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
@@ -16,6 +16,10 @@ const microsPerGroup = microsFromMs(5);
 const microsPerUsedGroup = microsFromMs(200);
 /** Calls time out after this by default, so a failover should not wait longer. */
 const microsMax = microsFromMs(5000);
+/** A turn that is later than this follows a stall. The default timeouts allow for less. */
+const stallMicrosMin = microsFromMs(50);
+/** How long a stall counts. An idle agent has few deadlines, so it sees only some of its stalls. */
+const stallMemoryMicros = microsFromMs(10_000);
 
 export class Slack {
   #micros = 0;
@@ -31,5 +35,24 @@ export class Slack {
     this.#micros = Math.max(0, Math.min(wanted, allowed, microsMax));
     this.#updatedAt = now;
     return Math.floor(this.#micros) as Micros;
+  }
+}
+
+/** The slack of an agent that stalls again and again. The longest stall does not count: a single pause says nothing about the next. */
+export class Stalls {
+  /** The longest first. They don't overlap, so their number is limited. */
+  #stalls: { readonly micros: number; readonly until: number }[] = [];
+  #updatedAt = 0;
+
+  /** Call this at the start of a turn, with the time when it was due. */
+  update(dueAt: Micros, groupCount: number, now: Micros): Micros {
+    // A core may set a deadline that has passed already.
+    const micros = now - Math.max(dueAt, this.#updatedAt) - stallMicrosMin;
+    this.#updatedAt = now;
+    // With more groups, their own leader searches can make turns this late.
+    if (micros > 0 && groupCount <= fewGroups) this.#stalls.push({ micros, until: now + stallMemoryMicros });
+    if (this.#stalls.length < 2) return 0 as Micros;
+    this.#stalls = this.#stalls.filter(({ until }) => until > now).toSorted((a, b) => b.micros - a.micros);
+    return Math.min(latenessFactor * (this.#stalls[1]?.micros ?? 0), microsMax) as Micros;
   }
 }

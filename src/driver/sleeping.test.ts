@@ -278,6 +278,21 @@ describe("the slack of a late agent", () => {
     expect(slacksMs(awake, 8 - awake, 100, used)[1]).toBe(expected);
   });
 
+  it("D63: follows late pulses while the only group hibernates", () => {
+    const world = asleep();
+    for (let stall = 0; stall < 2; stall++) world.advance(world.time + hibernation.pulseInterval + 150_000);
+    let slack: number | undefined;
+    world.core.onWake = (_, now) => {
+      slack = now.slack;
+      world.core.deadline = far;
+    };
+    world.core.onReceive = () => void (world.core.deadline = world.time as Micros);
+    world.say("wake");
+    world.settle();
+    world.advance(world.time);
+    expect(slack).toBe(600_000);
+  });
+
   it.each([
     ["as long as it took for its messages", 200, 11],
     ["no longer than the slack", 74, 3],
