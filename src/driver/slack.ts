@@ -44,6 +44,11 @@ export class Stalls {
   #stalls: { readonly micros: number; readonly until: number }[] = [];
   #updatedAt = 0;
 
+  /** A link broke. That peer is gone, not slow, so a failover should not wait. If the stalls go on, the slack soon returns. */
+  forget(): void {
+    this.#stalls = [];
+  }
+
   /** Call this at the start of a turn, with the time when it was due. */
   update(dueAt: Micros, groupCount: number, now: Micros): Micros {
     // A core may set a deadline that has passed already.

@@ -278,9 +278,13 @@ describe("the slack of a late agent", () => {
     expect(slacksMs(awake, 8 - awake, 100, used)[1]).toBe(expected);
   });
 
-  it("D63: follows late pulses while the only group hibernates", () => {
+  it.each([
+    ["follows late pulses while the only group hibernates", true, 600_000],
+    ["ends when a link breaks", false, 0],
+  ])("pitfall 23: D63: %s", (_title, up, expected) => {
     const world = asleep();
     for (let stall = 0; stall < 2; stall++) world.advance(world.time + hibernation.pulseInterval + 150_000);
+    world.driver.linkChanged(peer, up);
     let slack: number | undefined;
     world.core.onWake = (_, now) => {
       slack = now.slack;
@@ -290,7 +294,7 @@ describe("the slack of a late agent", () => {
     world.say("wake");
     world.settle();
     world.advance(world.time);
-    expect(slack).toBe(600_000);
+    expect(slack).toBe(expected);
   });
 
   it.each([

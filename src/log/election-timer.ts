@@ -41,6 +41,12 @@ export function electionDeadline(state: LogState): Micros {
   return (state.timerStartedAt + state.electionTimeout + headStart(state) + shareOfSlack(state)) as Micros;
 }
 
+/** The link to the leader broke. The driver may have withdrawn the slack that the deadline still allows for (R104). */
+export function recheckElectionTimer(state: LogState): void {
+  if (!hasElectionTimer(state) || state.hibernation !== undefined) return;
+  state.deadline = Math.min(state.deadline, Math.max(electionDeadline(state), state.now.monotonic)) as Micros;
+}
+
 /** In proportion to the random timeout: long turns would otherwise let two voters campaign at the same time (R104). */
 export function shareOfSlack({ now, electionTimeout, electionTimeoutMax }: LogState): number {
   return Math.floor((now.slack ?? 0) * Math.min(electionTimeout / electionTimeoutMax, 1));

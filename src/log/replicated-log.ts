@@ -57,7 +57,7 @@ import { releaseReads, reportLeadership } from "./member-state.ts";
 import { continueMemberChange, changeMembers, resetRemovedPeer } from "./membership.ts";
 import type { LogOptions } from "./options.ts";
 import type { Progress } from "./progress.ts";
-import { endBackOff, noteHeard } from "./election-timer.ts";
+import { endBackOff, recheckElectionTimer, noteHeard } from "./election-timer.ts";
 import { changeRules, propose, receiveForward, type ProposeResult } from "./proposals.ts";
 import { askOtherVoters, read, receiveReadAnswer, receiveReadRequest, releaseConfirmed } from "./reads.ts";
 import { foundGroup, recover, startAfter, trimTail } from "./records.ts";
@@ -356,7 +356,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
       if (!up) askOtherVoters(state, role, peer);
       const progress = role.peers.get(peer);
       if (progress !== undefined) peerLinkChanged(state, role, progress, up);
-    }
+    } else if (!up && state.leader === peer) recheckElectionTimer(state);
     this.#finish();
   }
 

@@ -52,6 +52,16 @@ test("pitfall 23: R104: followers campaign later, and further apart", () => {
   expect(Math.max(...waitsMs) - Math.min(...waitsMs)).toBeGreaterThan(electionTimeoutMs[1]);
 });
 
+test("R104: followers don't wait out a slack that ended with their link to the leader", () => {
+  const cluster = busy();
+  cluster.run(electionTimeoutMs[1]);
+  cluster.crash(cluster.agent(1));
+  cluster.now.slack = microsFromMs(0);
+  for (const follower of cluster.agents.slice(1)) cluster.tellLink(follower, cluster.agent(1), false);
+  cluster.run(electionTimeoutMs[1]);
+  expect(cluster.leader).toBeDefined();
+});
+
 test.each([
   ["campaigns if its turn is late by less than its share of the slack", slackMs / 2, "a2"],
   ["counts as paused if its turn is later", longestMs, undefined],

@@ -158,6 +158,16 @@ export const electionBugs = [
   },
   {
     pitfall: 23,
+    bug: "agents that are starved of CPU keep their usual timeouts",
+    file: "src/driver/slack.ts",
+    text: "micros > 0 && groupCount <= fewGroups",
+    becomes: "groupCount < 0",
+    unseen: "it costs elections only while the stalls last",
+    test: "src/driver/sleeping.test.ts",
+    title: "pitfall 23: D63: follows late pulses while the only group hibernates",
+  },
+  {
+    pitfall: 23,
     bug: "overloaded agents keep their usual timeouts",
     file: "src/driver/slack.ts",
     text: "latenessFactor * lateness",
