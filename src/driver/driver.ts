@@ -219,7 +219,7 @@ export class Driver {
   /** The connection to a peer broke (down) or was established (up). */
   linkChanged(peer: AgentId, up: boolean): void {
     if (this.#state !== "running") return;
-    if (!up) this.#stalls.forget();
+    if (!up) this.#stalls.forget(this.#o.clock.monotonic());
     for (const group of this.#groups.values()) {
       if (up) this.#queueLinkChange({ group, peer, up });
       else this.#lost(group, peer, () => true);

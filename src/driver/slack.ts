@@ -45,8 +45,10 @@ export class Stalls {
   #updatedAt = 0;
 
   /** A link broke. That peer is gone, not slow, so a failover should not wait. If the stalls go on, the slack soon returns. */
-  forget(): void {
+  forget(now: Micros): void {
     this.#stalls = [];
+    // The leader searches that follow count from the last turn, so their deadline may have passed already.
+    this.#updatedAt = now;
   }
 
   /** Call this at the start of a turn, with the time when it was due. */

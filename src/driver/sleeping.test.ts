@@ -297,6 +297,36 @@ describe("the slack of a late agent", () => {
     expect(slack).toBe(expected);
   });
 
+  it("D63: is none after one pause, although groups waited for a leader search before", () => {
+    const world = new World();
+    let slack: number | undefined;
+    for (let at = 0; at < 9; at++) {
+      const name = groupName(`group-${at}`);
+      world.group = world.driver.host({ ...world.hosting, name });
+      const { core } = world;
+      core.onWake = (_, now) => {
+        slack = now.slack;
+        core.deadline = far;
+      };
+      core.onReceive = (_, out) => {
+        core.hibernation = { ...hibernation, present: [] };
+        core.deadline = 9e6 as Micros;
+        out.events.push({ kind: "role", role: "follower", term: term(1), leader: peer });
+      };
+      world.driver.receive(peer, name, { kind: "hello", text: "sleep" });
+    }
+    world.advance(1000);
+    // This turn ends the searches of the start.
+    world.driver.linkChanged(peer, true);
+    world.advance(5e6);
+    world.advance(6e6);
+    world.driver.linkChanged(peer, false);
+    world.settle();
+    slack = undefined;
+    world.advance(10e6);
+    expect(slack).toBe(0);
+  });
+
   it.each([
     ["as long as it took for its messages", 200, 11],
     ["no longer than the slack", 74, 3],
