@@ -31,10 +31,12 @@ export const stateBugs = [
     bug: "the index moves on before the entry is applied",
     file: "src/driver/applying.ts",
     text: `      const answer = this.#state.apply(run.bytes, offset);
+      if (answer.length > 0 && !this.isReplaying) this.hasAnswered = true;
       this.applied = index;`,
     becomes: `      this.applied = index;
       if (index === run.last && !digestAfter) continue;
-      const answer = this.#state.apply(run.bytes, offset);`,
+      const answer = this.#state.apply(run.bytes, offset);
+      if (answer.length > 0 && !this.isReplaying) this.hasAnswered = true;`,
     test: "src/driver/commits.test.ts",
     title:
       "pitfall 17: D9: are applied in order and reported to the observer, then to the core, with the digest on request",
