@@ -57,9 +57,12 @@ export class Stalls {
     const micros = now - Math.max(dueAt, this.#updatedAt) - stallMicrosMin;
     this.#updatedAt = now;
     // With more groups, their own leader searches can make turns this late.
-    if (micros > 0 && groupCount <= fewGroups) this.#stalls.push({ micros, until: now + stallMemoryMicros });
+    if (micros > 0 && groupCount <= fewGroups) {
+      const stall = { micros, until: now + stallMemoryMicros };
+      this.#stalls = [...this.#stalls, stall].toSorted((a, b) => b.micros - a.micros);
+    }
     if (this.#stalls.length < 2) return 0 as Micros;
-    this.#stalls = this.#stalls.filter(({ until }) => until > now).toSorted((a, b) => b.micros - a.micros);
+    this.#stalls = this.#stalls.filter(({ until }) => until > now);
     return Math.min(latenessFactor * (this.#stalls[1]?.micros ?? 0), microsMax) as Micros;
   }
 }
