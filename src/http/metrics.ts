@@ -1,12 +1,11 @@
 /** Collects the metrics of an agent and its groups. All reads are local: a scrape contacts no other agent. */
-import { setImmediate as nextTurn } from "node:timers/promises";
-
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import { hasWorkingLeader, takesPart, type GroupStatus } from "../net/gateway.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { accessMachine } from "../state/grants.ts";
 import type { Backlog } from "../state/index.ts";
+import { inBatches } from "../platform/turns.ts";
 import { Exposition, type Labels } from "./exposition.ts";
 import { askTable, statesOf, Tallies } from "./tallies.ts";
 
@@ -37,16 +36,9 @@ export async function forEachGroup(
   names: readonly string[],
   visit: (name: string) => Promise<void> | void,
 ): Promise<void> {
-  for (let from = 0, to = groupsPerTurnMin; ;) {
-    // oxlint-disable-next-line no-await-in-loop -- one batch at a time
-    await Promise.all(names.slice(from, to).map(async (name) => visit(name)));
-    if (to >= names.length) return;
-    const pausedAtMs = performance.now();
-    // oxlint-disable-next-line no-await-in-loop -- lets other work run
-    await nextTurn();
-    from = to;
-    to += Math.min(groupsPerTurnMin + Math.floor(performance.now() - pausedAtMs), groupsPerTurnMax);
-  }
+  const size = (otherWorkMs: number): number =>
+    Math.min(groupsPerTurnMin + Math.floor(otherWorkMs), groupsPerTurnMax);
+  await inBatches(names, size, async (some) => Promise.all(some.map(async (name) => visit(name))));
 }
 
 export async function metricsOf(agent: AgentRuntime): Promise<string> {

@@ -12,18 +12,24 @@ export async function inTurns<T>(steps: Steps<T>): Promise<T> {
   }
 }
 
-/** Works on `size` items at a time, with a turn of the event loop in between. Returns all results in order. */
+/**
+ * Works on `size` items at a time, with a turn of the event loop in between. Returns all results in order. As a function, `size` gets
+ * the time that other work took since the last batch.
+ */
 export async function inBatches<Item, Result>(
   items: readonly Item[],
-  size: number,
+  size: number | ((otherWorkMs: number) => number),
   work: (some: readonly Item[]) => Promise<readonly Result[]> | readonly Result[],
 ): Promise<readonly Result[]> {
   const results: Result[] = [];
-  for (let at = 0; at < items.length; at += size) {
+  for (let at = 0; at < items.length;) {
+    const pausedAtMs = performance.now();
     // oxlint-disable-next-line no-await-in-loop -- to wait in between is what it is for
     if (at > 0) await nextTurn();
+    const count = typeof size === "number" ? size : size(performance.now() - pausedAtMs);
     // oxlint-disable-next-line no-await-in-loop -- one batch at a time
-    results.push(...(await work(items.slice(at, at + size))));
+    results.push(...(await work(items.slice(at, at + count))));
+    at += count;
   }
   return results;
 }
