@@ -24,7 +24,7 @@ import { Queue } from "../core/queue.ts";
 import { restoringState } from "./restoring.ts";
 import { runToEnd } from "../core/steps.ts";
 import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
-import { Slack, Stalls } from "./slack.ts";
+import { Slack } from "./slack.ts";
 import { Slots } from "./slots.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { timeSlice } from "./time-slice.ts";
@@ -101,11 +101,8 @@ export class Driver {
   readonly #linkChanges = new Queue<LinkChange>();
   readonly #pulse: Pulse<GroupRunner>;
   readonly #searches = new LeaderSearches();
-  readonly #slack = new Slack();
-  readonly #stalls = new Stalls();
+  readonly #slack = new Slack<GroupRunner>();
   #hibernatingCount = 0;
-  /** Groups that have applied a client's command since they last hibernated. PBFT groups never hibernate. */
-  readonly #used = new Set<GroupRunner>();
   /** Groups whose core was not woken yet, with their entries in the search queue. */
   readonly #notStarted = new Map<GroupRunner, LeaderSearch>();
   /** Groups to visit in the next turn, each once. */
@@ -219,7 +216,7 @@ export class Driver {
   /** The connection to a peer broke (down) or was established (up). */
   linkChanged(peer: AgentId, up: boolean): void {
     if (this.#state !== "running") return;
-    if (!up) this.#stalls.forget(this.#o.clock.monotonic());
+    if (!up) this.#slack.linkBroke(this.#o.clock.monotonic());
     for (const group of this.#groups.values()) {
       if (up) this.#queueLinkChange({ group, peer, up });
       else this.#lost(group, peer, () => true);
@@ -298,12 +295,10 @@ export class Driver {
   #wakeDue(): void {
     const now = this.#now.monotonic;
     const lateness = now - this.#deadlines.earliest;
-    const awakeGroups = this.#groups.size - this.#notStarted.size - this.#hibernatingCount;
+    const groupCount = this.#groups.size;
+    const awakeGroups = groupCount - this.#notStarted.size - this.#hibernatingCount;
     this.#searches.wasLate(lateness, now);
-    this.#now.slack = Math.max(
-      this.#slack.update(lateness, awakeGroups, this.#used.size, now),
-      this.#stalls.update(this.#earliest, this.#groups.size, now),
-    ) as Micros;
+    this.#now.slack = this.#slack.update({ now, dueAt: this.#earliest, lateness, groupCount, awakeGroups });
     for (
       let due = this.#deadlines.first();
       due !== undefined && due.deadline <= now;
@@ -377,8 +372,8 @@ export class Driver {
     // The group may have closed itself.
     if (!this.#hosts(group)) return;
     group.endTurn();
-    if (group.hibernation !== undefined) this.#used.delete(group);
-    else if (group.applying.hasAnswered) this.#used.add(group);
+    if (group.hibernation !== undefined) this.#slack.usedGroups.delete(group);
+    else if (group.applying.hasAnswered) this.#slack.usedGroups.add(group);
     group.applying.hasAnswered = false;
     if (!this.#notStarted.has(group)) this.#deadlines.set(group, group.nextDeadline);
   }
@@ -509,7 +504,7 @@ export class Driver {
         this.#groups.delete(group.name);
         if (group.pushed > group.durableThrough) this.#unsynced.set(group.name, group.pushed);
         this.#notStarted.delete(group);
-        this.#used.delete(group);
+        this.#slack.usedGroups.delete(group);
         this.#deadlines.remove(group);
       },
       failed: (error) => this.#fail(error),

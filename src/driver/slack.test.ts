@@ -1,11 +1,12 @@
 /** The limit of the slack, and which stalls count. `sleeping.test.ts` has the rest, with a driver. */
 import { expect, test } from "vitest";
 import { microsFromMs } from "../core/ids.ts";
-import { Slack, Stalls } from "./slack.ts";
+import { Slack } from "./slack.ts";
 
 test("D62: a long pause of an agent with thousands of groups gives at most 5 s", () => {
   const pause = microsFromMs(60_000);
-  expect(new Slack().update(pause, 4096, 4096, pause)).toBe(microsFromMs(5000));
+  const turn = { now: pause, dueAt: microsFromMs(0), lateness: pause, groupCount: 4096, awakeGroups: 4096 };
+  expect(new Slack().update(turn)).toBe(microsFromMs(5000));
 });
 
 /** A turn is the time when it was due and the time when it ran, in milliseconds. */
@@ -68,9 +69,10 @@ test.each<[string, number, [number, number][], number[]]>([
     [0, 0],
   ],
 ])("D63: %s", (_, groupCount, turns, expected) => {
-  const stalls = new Stalls();
+  const slack = new Slack();
+  const idle = { lateness: 0, groupCount, awakeGroups: 0 };
   const slacks = turns.map(
-    ([due, ran]) => stalls.update(microsFromMs(due), groupCount, microsFromMs(ran)) / 1000,
+    ([due, ran]) => slack.update({ ...idle, dueAt: microsFromMs(due), now: microsFromMs(ran) }) / 1000,
   );
   expect(slacks).toEqual(expected);
 });

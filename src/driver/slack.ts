@@ -21,48 +21,61 @@ const stallMicrosMin = microsFromMs(50);
 /** How long a stall counts. An idle agent has few deadlines, so it sees only some of its stalls. */
 const stallMemoryMicros = microsFromMs(10_000);
 
-export class Slack {
-  #micros = 0;
-  #updatedAt = 0;
-
-  /** Call this at the start of a turn. The slack rises at once, and falls by half a second each second. */
-  update(lateness: number, awakeGroups: number, usedGroups: number, now: Micros): Micros {
-    const wanted = Math.max(latenessFactor * lateness, this.#micros - (now - this.#updatedAt) / 2);
-    const allowed = Math.max(
-      (awakeGroups - fewGroups) * microsPerGroup,
-      (usedGroups - 1) * microsPerUsedGroup,
-    );
-    this.#micros = Math.max(0, Math.min(wanted, allowed, microsMax));
-    this.#updatedAt = now;
-    return Math.floor(this.#micros) as Micros;
-  }
+/** What the driver knows at the start of a turn. */
+interface Turn {
+  readonly now: Micros;
+  /** The earliest deadline of all, pulses included. */
+  readonly dueAt: Micros;
+  /** How long ago the earliest deadline of a group passed. */
+  readonly lateness: number;
+  readonly groupCount: number;
+  readonly awakeGroups: number;
 }
 
-/** The slack of an agent that stalls again and again. The longest stall does not count: a single pause says nothing about the next. */
-export class Stalls {
+export class Slack<Group> {
+  /** Groups that have applied a client's command since they last hibernated. PBFT groups never hibernate. */
+  readonly usedGroups = new Set<Group>();
+  #loadMicros = 0;
   /** The longest first. They don't overlap, so their number is limited. */
   #stalls: { readonly micros: number; readonly until: number }[] = [];
   #updatedAt = 0;
+  #linkBrokeAt = 0;
 
-  /** A link broke. That peer is gone, not slow, so a failover should not wait. If the stalls go on, the slack soon returns. */
-  forget(now: Micros): void {
-    this.#stalls = [];
-    // The leader searches that follow count from the last turn, so their deadline may have passed already.
-    this.#updatedAt = now;
+  /** Returns the slack for this turn. */
+  update(turn: Turn): Micros {
+    const micros = Math.max(this.#forLoad(turn), this.#forStalls(turn));
+    this.#updatedAt = turn.now;
+    return Math.floor(Math.min(micros, microsMax)) as Micros;
   }
 
-  /** Call this at the start of a turn, with the time when it was due. */
-  update(dueAt: Micros, groupCount: number, now: Micros): Micros {
-    // A core may set a deadline that has passed already.
-    const micros = now - Math.max(dueAt, this.#updatedAt) - stallMicrosMin;
-    this.#updatedAt = now;
+  /** That peer is gone, not slow, so a failover should not wait. If the stalls go on, their slack soon returns. */
+  linkBroke(now: Micros): void {
+    this.#stalls = [];
+    this.#linkBrokeAt = now;
+  }
+
+  /** It rises at once, and falls by half a second each second. */
+  #forLoad({ lateness, awakeGroups, now }: Turn): number {
+    const wanted = Math.max(latenessFactor * lateness, this.#loadMicros - (now - this.#updatedAt) / 2);
+    const allowed = Math.max(
+      (awakeGroups - fewGroups) * microsPerGroup,
+      (this.usedGroups.size - 1) * microsPerUsedGroup,
+    );
+    this.#loadMicros = Math.max(0, Math.min(wanted, allowed, microsMax));
+    return this.#loadMicros;
+  }
+
+  /** The longest stall does not count: a single pause says nothing about the next. */
+  #forStalls({ dueAt, groupCount, now }: Turn): number {
+    // A core may set a deadline that has passed already. So may the leader searches that follow a broken link.
+    const micros = now - Math.max(dueAt, this.#updatedAt, this.#linkBrokeAt) - stallMicrosMin;
     // With more groups, their own leader searches can make turns this late.
     if (micros > 0 && groupCount <= fewGroups) {
       const stall = { micros, until: now + stallMemoryMicros };
       this.#stalls = [...this.#stalls, stall].toSorted((a, b) => b.micros - a.micros);
     }
-    if (this.#stalls.length < 2) return 0 as Micros;
+    if (this.#stalls.length < 2) return 0;
     this.#stalls = this.#stalls.filter(({ until }) => until > now);
-    return Math.min(latenessFactor * (this.#stalls[1]?.micros ?? 0), microsMax) as Micros;
+    return latenessFactor * (this.#stalls[1]?.micros ?? 0);
   }
 }

@@ -272,7 +272,7 @@ function compareLeaders(
       `no member leads in term ${term}`,
       statuses.length === views.length && areAllLinked(views)
         ? "Look again. If this stays, links or disks are too slow: raise quorate agent --election-timeout."
-        : "An election takes less than a second: look again. If this stays, too few voters reach each other, or their disks are too slow.",
+        : "An election usually takes less than a second: look again. If this stays, too few voters reach each other, or their disks are too slow.",
     );
   }
   const behind = statuses.filter(({ status }) => status.term < term);

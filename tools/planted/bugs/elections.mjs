@@ -150,7 +150,7 @@ export const electionBugs = [
     pitfall: 23,
     bug: "a few busy groups get no slack",
     file: "src/driver/slack.ts",
-    text: "(usedGroups - 1) * microsPerUsedGroup",
+    text: "(this.usedGroups.size - 1) * microsPerUsedGroup",
     becomes: "0",
     unseen: "simulated agents have too few groups to be overloaded",
     test: "src/driver/sleeping.test.ts",
