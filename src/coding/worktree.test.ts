@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
 
 import { Worktree } from "./worktree.ts";
@@ -28,4 +29,13 @@ test("a file whose changes git does not show is never clean", async () => {
   git("update-index", "--assume-unchanged", "assumed");
   const clean = await new Worktree(cwd).cleanAmong([...files, ".git/config", "absent"]);
   expect([...clean]).toEqual(["plain", "absent"]);
+});
+
+test("a process that stands still beyond git's time limit does not take changed files for clean", async () => {
+  writeFileSync(join(cwd, "changed"), "1");
+  // After this phase of the event loop, Node runs timers before it reads git's output.
+  await setImmediate();
+  const changes = new Worktree(cwd).changes();
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2010);
+  expect((await changes)?.has("changed")).not.toBe(false);
 });

@@ -169,12 +169,10 @@ async function git(cwd: string, words: readonly string[]): Promise<readonly stri
   // If a git hook has started this process, these would name its repository.
   const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_INDEX_FILE: undefined };
   try {
-    const { stdout } = await promisify(execFile)("git", [...quiet, ...words], {
-      cwd,
-      env,
-      timeout: gitMsMax,
-    });
-    return stdout.split("\0").slice(0, -1);
+    const run = promisify(execFile)("git", [...quiet, ...words], { cwd, env, timeout: gitMsMax });
+    const { stdout } = await run;
+    // If we stood still while git ended, the timeout drops its output, and Node still reports success.
+    return run.child.stdout?.readableEnded ? stdout.split("\0").slice(0, -1) : undefined;
   } catch {
     return undefined;
   }
