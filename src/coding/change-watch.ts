@@ -10,6 +10,8 @@ interface ToolCall {
   readonly session: string;
   /** When it began; 0 if we missed its start. */
   readonly sinceMs: number;
+  /** When it ended; Infinity while it runs. */
+  untilMs: number;
   /** The areas of an edit tool. Undefined for a shell, which may change anything. */
   readonly areas: readonly string[] | undefined;
 }
@@ -24,12 +26,13 @@ export interface AreaEdit {
 
 export class ChangeWatch {
   readonly tree: Worktree;
-  /** The tool calls that are running, by their ids. */
+  /** The tool calls that are running, or have ended since git last answered, by their ids. */
   readonly #calls = new Map<string, ToolCall>();
   /** For each session in this worktree: the notes that it gets after its next tool call. */
   readonly #notes = new Map<string, readonly string[]>();
   #seen: ReadonlyMap<string, FileStamp> | undefined;
   #seenAtMs = 0;
+  #hasGitFailed = false;
   #looksBegun = 0;
   #looking: Promise<unknown> = Promise.resolve();
 
@@ -43,36 +46,40 @@ export class ChangeWatch {
 
   /** Drops its notes, because the next session may get the same name. */
   leave(session: string): void {
-    this.endCallsOf(session);
+    this.#dropCalls((call) => call.session === session);
     this.#notes.delete(session);
   }
 
   begin(id: string, session: string, areas: ToolCall["areas"], sinceMs: number = Date.now()): void {
-    if (!this.#calls.has(id)) this.#calls.set(id, { session, sinceMs, areas });
+    if (!this.#calls.has(id)) this.#calls.set(id, { session, sinceMs, untilMs: Infinity, areas });
   }
 
   /** Hosts don't report the end of a call that was denied or interrupted. */
   endCallsOf(session: string): void {
-    for (const [id, call] of this.#calls) if (call.session === session) this.#calls.delete(id);
+    this.#dropCalls((call) => call.session === session && call.untilMs === Infinity);
   }
 
   /** Passes on what has changed since the last look. `ended`: the id of a call that is over. */
   look(ended: string, handle: (changes: readonly AreaEdit[]) => Promise<void>): Promise<void> {
-    const begun = this.#looksBegun;
+    const [begun, endedMs] = [this.#looksBegun, Date.now()];
+    const end = (): void => {
+      const call = this.#calls.get(ended);
+      // The next look finds its changes, and must not blame another session's shell for them.
+      if (call !== undefined && this.#hasGitFailed) call.untilMs = endedMs;
+      else this.#calls.delete(ended);
+    };
     const look = this.#looking.then(async () => {
       // A later run of git has covered this call already. So hooks that queue up share one run.
-      if (this.#looksBegun > begun) {
-        this.#calls.delete(ended);
-        return;
-      }
+      if (this.#looksBegun > begun) return end();
       this.#looksBegun += 1;
-      const [before, beforeMs] = [this.#seen, this.#seenAtMs];
-      this.#seenAtMs = Date.now();
+      const [before, beforeMs, nowMs] = [this.#seen, this.#seenAtMs, Date.now()];
       const now = await this.tree.changes(before);
+      this.#dropCalls(({ sinceMs, untilMs }) => Date.now() - (sinceMs || untilMs) > editMs);
+      this.#hasGitFailed = now === undefined;
+      if (now === undefined) return end();
       this.#seen = now;
-      for (const [id, { sinceMs }] of this.#calls)
-        if (sinceMs > 0 && Date.now() - sinceMs > editMs) this.#calls.delete(id);
-      const touched = [...(now ?? [])].filter(([path, stamp]) => {
+      this.#seenAtMs = nowMs;
+      const touched = [...now].filter(([path, stamp]) => {
         const old = before?.get(path);
         return old?.size !== stamp.size || old.changedMs !== stamp.changedMs;
       });
@@ -82,8 +89,9 @@ export class ChangeWatch {
       const changes = touched
         .filter(([path, { isClean }]) => !isClean || !committed?.has(path))
         .flatMap(([path, stamp]) => this.#changeOf(path, stamp, before === undefined) ?? []);
-      this.#calls.delete(ended);
-      await handle(changes);
+      end();
+      this.#dropCalls(({ untilMs }) => untilMs < Infinity);
+      return handle(changes);
     });
     this.#looking = look.catch(() => {});
     return look;
@@ -101,13 +109,17 @@ export class ChangeWatch {
     return notes;
   }
 
+  #dropCalls(isMeant: (call: ToolCall) => boolean): void {
+    for (const [id, call] of this.#calls) if (isMeant(call)) this.#calls.delete(id);
+  }
+
   #changeOf(
     path: string,
     { changedMs, isLink, isClean }: FileStamp,
     isFirstLook: boolean,
   ): AreaEdit | undefined {
     const area = isLink ? this.tree.areaOfLink(path) : this.tree.areaOf(path);
-    const calls = [...this.#calls.values()];
+    const calls = [...this.#calls.values()].filter(({ untilMs }) => changedMs <= untilMs);
     if (area === undefined || calls.some(({ areas }) => areas?.includes(area))) return undefined;
     const latestMs = changedMs < 0 ? this.tree.deletedByMs(path) : changedMs;
     const ranThen = ({ sinceMs }: ToolCall): boolean =>

@@ -1,0 +1,51 @@
+/** Goal: a change is laid to the right session, also after git gave no answer. Method: a made-up worktree and clock. */
+import { expect, onTestFinished, test, vi } from "vitest";
+
+import { ChangeWatch } from "./change-watch.ts";
+import type { FileStamp, Worktree } from "./worktree.ts";
+
+async function watched() {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const files = new Map<string, FileStamp>();
+  const changes = vi.fn<Worktree["changes"]>(async () => new Map(files));
+  const watch = new ChangeWatch({ changes, areaOf: (path: string) => path } as unknown as Worktree);
+  const write = (path: string): void => {
+    vi.advanceTimersByTime(100);
+    files.set(path, { size: 1, changedMs: Date.now(), isLink: false, isClean: false });
+    vi.advanceTimersByTime(100);
+  };
+  const end = async (id: string): Promise<readonly string[]> => {
+    const found: string[] = [];
+    await watch.look(id, async (all) => void found.push(...all.map(({ area, by }) => `${area} by ${by}`)));
+    return found;
+  };
+  await end("start");
+  return { watch, write, end, failOnce: () => changes.mockResolvedValueOnce(undefined) };
+}
+
+test("after git has failed, a long shell is not blamed for the edits of other sessions", async () => {
+  const { watch, write, end, failOnce } = await watched();
+  watch.begin("tests", "bob", undefined);
+  watch.begin("a", "ann", ["a"]);
+  write("a");
+  await end("a");
+  for (const file of ["b", "c"]) {
+    watch.begin(file, "ann", [file]);
+    write(file);
+  }
+  failOnce();
+  await Promise.all([end("b"), end("c")]);
+  watch.endCallsOf("ann");
+  expect(await end("tests")).toEqual([]);
+});
+
+test("the next look finds what a shell changed when git failed, and not what came after its end", async () => {
+  const { watch, write, end, failOnce } = await watched();
+  watch.begin("sed", "bob", undefined);
+  write("a");
+  failOnce();
+  expect(await end("sed")).toEqual([]);
+  write("b");
+  expect(await end("read")).toEqual(["a by bob", "b by undefined"]);
+});
