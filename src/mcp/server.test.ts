@@ -157,3 +157,18 @@ test("a call that hangs is answered five seconds after its wait, and takes nothi
   await new Promise((resolve) => process.nextTick(resolve));
   expect(hangs.mock.calls[0]![1].cancelled.aborted).toBe(true);
 });
+
+test("an answer names what was lost while its call waited", async () => {
+  const lease = { signal: new AbortController().signal };
+  const areas = { list: async () => [], tryAcquire: async () => ({ kind: "held", lease }) };
+  const open = async () => ({ log: { state: { areas } } });
+  const caller = new ToolRunner({ open, kind: "agent", waitMs: 3000 } as unknown as McpOptions);
+  const waits: Tool["run"] = async (_input, { session }) => {
+    session.areas.set("", { areas: ["src"], remainingMs: 0 } as never);
+    // Another call has just finished this task.
+    session.tasks.set(7, { task: { signal: AbortSignal.abort(), isEnding: true } } as never);
+    return "You have the lock.";
+  };
+  const { text } = await caller.call({ run: waits } as Tool, {}, undefined, new AbortController().signal);
+  expect(text).toMatch(/^You no longer hold src: .*\nYou have the lock.$/);
+});

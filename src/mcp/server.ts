@@ -48,6 +48,8 @@ export class ToolRunner {
   readonly #options: McpOptions;
   readonly #runs = new Map<string, number>();
   #session: Promise<ToolSession> | undefined;
+  /** The session, once it is open. */
+  #opened: ToolSession | undefined;
   #id: string | undefined;
   #runningCount = 0;
   /** When the last call ended, or the last hook that we know of ran. */
@@ -73,6 +75,8 @@ export class ToolRunner {
         .finally(() => clearTimeout(timer))
         .then(resolve, reject);
     });
+    // We or the agent may have stood still while the call waited.
+    this.#lost.push(...(this.#opened?.takeLost() ?? []));
     // The answer to a cancelled call is dropped, so the next one has to warn.
     if (cancelled.aborted || this.#lost.length === 0) return { text, isError };
     const lost = this.#lost.splice(0).join(", ");
@@ -96,6 +100,7 @@ export class ToolRunner {
   async close(): Promise<void> {
     const opening = this.#session;
     this.#session = undefined;
+    this.#opened = undefined;
     const session = await opening?.catch(() => undefined);
     this.#lost.push(...(session?.held ?? []));
     await session?.close();
@@ -150,7 +155,7 @@ export class ToolRunner {
       if (this.#session === opening) this.#session = undefined;
       throw error;
     });
-    if (!session.isOver) return session;
+    if (!session.isOver) return (this.#opened = session);
     if (this.#session === opening) await this.close();
     return this.#open();
   }

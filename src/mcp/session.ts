@@ -3,7 +3,7 @@ import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts"
 import { limits } from "../core/limits.ts";
 import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/leases/area-face.ts";
 import type { Lease } from "../faces/leases/held-lease.ts";
-import type { Task } from "../faces/queues/held-task.ts";
+import type { HeldTask, Task } from "../faces/queues/held-task.ts";
 import type { Faces, BuiltInState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
 import { sessionAreas } from "../faces/who.ts";
@@ -119,7 +119,8 @@ export class ToolSession {
     for (const [key, lease] of this.areas) if (lease.remainingMs === 0) this.areas.delete(key);
     for (const [name, lease] of this.locks) if (lease.remainingMs === 0) this.locks.delete(name);
     for (const [id, { task, area }] of this.tasks) {
-      if (!task.signal.aborted) continue;
+      // A task that is ending is left to `task_done`.
+      if (!task.signal.aborted || (task as HeldTask<Json>).isEnding) continue;
       this.tasks.delete(id);
       void area?.release();
     }
