@@ -172,3 +172,8 @@ test("an answer names what was lost while its call waited", async () => {
   const { text } = await caller.call({ run: waits } as Tool, {}, undefined, new AbortController().signal);
   expect(text).toMatch(/^You no longer hold src: .*\nYou have the lock.$/);
 });
+
+test("while another session starts the agents, the model is not told to stop them", async () => {
+  const locked = notDone("DATA_LOCKED", "They are running.", "Stop them.");
+  expect(await answerTo(locked)).toMatch(/Repeat the call. If that fails too, tell the user: Stop them.$/);
+});

@@ -170,6 +170,8 @@ function unanswered(tool: Tool, limitMs: number): string {
 /** The library's hints name options that a model does not have. */
 function hintFor({ code, outcome, hint }: QuorateError, tool: Tool): string {
   if (code === "DEADLOCK") return "Call leave_area, then take all that you need in one call.";
+  if (code === "DATA_LOCKED")
+    return `They may still be starting. Repeat the call. If that fails too, tell the user: ${hint}`;
   if (code === "TIMEOUT" && outcome === "notDone")
     // At a gate, "nothing was done" would read as news of the action, which another agent may be running.
     return `${gateTools.includes(tool) ? "Don't run the action now" : "Nothing was done"}. Call again to wait longer.`;
