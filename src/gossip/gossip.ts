@@ -456,9 +456,12 @@ export class Gossip implements Core<GossipProtocol> {
     const isMissing = (state: MemberState): boolean =>
       isThere(state) && (this.#receipts.throughOf(state.member) ?? 0) < newest;
     for (const state of this.membership.roster.pick(receiptsAskedMax, this.#options.random, isMissing)) {
-      const lacking = own.since(this.#receipts.throughOf(state.member) ?? newest - 1);
+      const lacking = own.shortSince(
+        this.#receipts.throughOf(state.member) ?? newest - 1,
+        limits.newsBytesMax,
+      );
       // A longer delta travels by anti-entropy. An empty one still asks how far the member is.
-      const isShort = deltaBytes(lacking) <= limits.newsBytesMax;
+      const isShort = lacking !== undefined && deltaBytes(lacking) <= limits.newsBytesMax;
       const delta = isShort ? lacking : own.since(own.through);
       this.#antiEntropy.give(cardOf(state).address, [delta], "forReceipt");
     }

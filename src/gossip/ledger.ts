@@ -106,6 +106,16 @@ export class Ledger implements Version {
     };
   }
 
+  /** As {@link since}, but undefined if keys and contents alone exceed `bytesMax`. Quick, however large the ledger is. */
+  shortSince(from: number, bytesMax: number): Delta | undefined {
+    let room = bytesMax;
+    for (const entry of this.#newest.since(from < this.floor ? 0 : from)) {
+      room -= sizeOf(entry) - entryBytes;
+      if (room < 0) return undefined;
+    }
+    return this.since(from);
+  }
+
   /** Applies a delta completely or not at all. */
   apply(delta: Delta): DeltaResult {
     if (delta.through <= this.through && delta.floor <= this.floor) return "known";

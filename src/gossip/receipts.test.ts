@@ -1,5 +1,5 @@
 /** Goal: a wait for receipts ends when enough members have the write (G12). Method: receipts from the test. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { agentId } from "../core/index.ts";
 import { Receipts } from "./receipts.ts";
 import { aCard, SteppedAgent } from "./test-members.ts";
@@ -125,6 +125,20 @@ describe("G12: a wait for receipts", () => {
     agent.hear("b", { kind: "receipt", from: b, generation: agent.core.values.own!.generation, through: 1 });
     agent.runTo(3000);
     expect(agent.events.filter(({ kind }) => kind === "seen")).toHaveLength(5000);
+  });
+
+  test("does not gather a long delta in each round, only to find it too long", () => {
+    const agent = new SteppedAgent({ known: [aCard("b")] });
+    const write = (key: number) =>
+      agent.act((core, now, out) => core.write(keyFor(`max/${key}`), 1, now, out));
+    for (let key = 0; key < 500; key++) write(key);
+    const own = agent.core.values.own!;
+    agent.hear("b", { kind: "receipt", from: b, generation: own.generation, through: 1 });
+    agent.act((core, now, out) => core.awaitReceipts(500, "all", now, out));
+    const since = vi.spyOn(own, "since");
+    agent.runTo(300);
+    expect(agent.said("deltas").length).toBeGreaterThan(0);
+    expect(new Set(since.mock.calls.flat())).toEqual(new Set([500]));
   });
 
   test("ends at once if there are no other members", () => {

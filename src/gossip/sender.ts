@@ -90,11 +90,12 @@ export class Sender {
     const { bytesOf } = this.#options;
     const subject = `${ledger.writer} ${ledger.generation}`;
     const before = this.#writes.get(subject);
-    const whole = before?.kind === "delta" ? ledger.since(before.from) : undefined;
+    const whole = before?.kind === "delta" ? ledger.shortSince(before.from, limits.newsBytesMax) : undefined;
     const isShort = whole !== undefined && bytesOf(whole) <= limits.newsBytesMax / 4;
-    const delta = isShort ? whole : ledger.since(from);
-    const byteLength = bytesOf(delta);
+    const delta = isShort ? whole : ledger.shortSince(from, limits.newsBytesMax);
     // A longer delta travels by anti-entropy, over a stream.
+    if (delta === undefined) return;
+    const byteLength = bytesOf(delta);
     if (byteLength <= limits.newsBytesMax) this.#writes.add(subject, delta, byteLength, limits.rumoursMax);
   }
 
