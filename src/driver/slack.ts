@@ -34,7 +34,7 @@ interface Turn {
 
 export class Slack<Group> {
   /** Groups that have applied a client's command since they last hibernated. PBFT groups never hibernate. */
-  readonly usedGroups = new Set<Group>();
+  readonly usedGroups: Set<Group> = new Set();
   #loadMicros = 0;
   /** The longest first. They don't overlap, so their number is limited. */
   #stalls: { readonly micros: number; readonly until: number }[] = [];
