@@ -65,3 +65,50 @@ it("keeps the first reason for its end, and neither a timer nor the session", ()
   expect(held.signal.reason).toMatchObject({ message: "The lease was released." });
   expect(client).toMatchObject({ session: { isPinned: false }, clock: { timers: 0 } });
 });
+
+/** The group answers no renewal for ten seconds, which is longer than the TTL. */
+async function outage(meanwhile: (world: ReturnType<typeof holding>) => unknown) {
+  const world = holding();
+  world.renew.mockRejectedValue(notDone("TIMEOUT", "No answer.", ""));
+  await world.small.pass(5000);
+  meanwhile(world);
+  await world.small.pass(5000);
+  world.renew.mockResolvedValue(true);
+  await world.small.pass(5000);
+  return world.held;
+}
+
+it("S19: goes on after an outage, if the holder has not looked and the group still has the claim", async () => {
+  expect((await outage(() => {})).signal.aborted).toBe(false);
+});
+
+it.each<[string, Parameters<typeof outage>[0]]>([
+  ["the holder has read the signal", ({ held }) => held.signal],
+  ["the holder has read the remaining time", ({ held }) => held.remainingMs],
+  ["the group has lost the claim", ({ renew }) => renew.mockResolvedValueOnce(false)],
+  ["the client is closed", ({ renew }) => renew.mockRejectedValueOnce(notDone("CLOSED", "Closed.", ""))],
+  ["another cluster answers", ({ client }) => client.gateway.clusterChanged()],
+])("S19: stays lost after an outage if %s", async (_, meanwhile) => {
+  expect((await outage(meanwhile)).isOver).toBe(true);
+});
+
+it("S19: aborts a signal that was read early, although the group still has the claim", async () => {
+  const { small, renew, held } = holding();
+  const { signal } = held;
+  renew.mockReturnValueOnce(new Promise((resolve) => small.after(5000, () => resolve(true))));
+  await small.pass(2701);
+  expect(signal.aborted).toBe(true);
+});
+
+it("S19: does not trust a late answer of a cluster that has just replaced its own", async () => {
+  const { small, client, renew, held } = holding();
+  renew.mockRejectedValue(notDone("TIMEOUT", "No answer.", ""));
+  await small.pass(5000);
+  renew.mockImplementation(async () => {
+    await Promise.resolve();
+    client.gateway.clusterChanged();
+    return true;
+  });
+  await small.pass(1000);
+  expect(held.isOver).toBe(true);
+});

@@ -4,12 +4,16 @@
  * We count the time from when the renewal was sent, not answered, and trust only nine tenths of it: clocks drift, and
  * the holder needs a moment to stop. Timers stop while the machine sleeps, but the lease keeps expiring, so we
  * check the clock often.
+ *
+ * A holder that never reads the signal works on when its time is over, so we go on renewing for it. If the group still has the
+ * claim, no other client had it in between. That is usual after a sleep or an outage, because that time does not count in the group.
  */
 import { withoutStop } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { certainUntil } from "../state/index.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
+import { isTemporary } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checkWhole, type CheckedCall } from "./options.ts";
 
@@ -36,6 +40,8 @@ export const ttlMsMin = 100;
 const checkIntervalMs = 500;
 /** If this long passed between two checks, the machine slept or the process was paused. */
 const sleepMsMin = 2000;
+/** The timeout of a renewal after the time is over. It is long, so that renewals don't pile up during an outage. */
+const lateRenewalMs = 60_000;
 
 /**
  * A waiting client sends a command at least this often. The group's time advances only with log entries, and time
@@ -64,39 +70,50 @@ export class KeepAlive {
   #lookedAtMs: number;
   #timer: FaceTimer | undefined;
   #wasAsleep = false;
-  /** The client's `clusterChanges` when the last request was sent. */
+  #wasSignalRead = false;
+  /** The client's `clusterChanges` at the grant, and when the last request was sent. */
+  readonly #clusterChangesAtGrant: number;
   #clusterChanges: number;
 
   constructor(options: KeepAliveOptions) {
     const { client, giveBack } = options;
     this.#options = options;
     this.#clock = client.clock;
+    this.#clusterChangesAtGrant = client.clusterChanges;
     this.#clusterChanges = client.clusterChanges;
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
+    if (this.isOver) return;
     this.#check();
     // Also without `giveBack`, because `beforeClosing` pins the client's session.
-    if (!this.isOver) this.#cancelGiveBack = client.beforeClosing(giveBack ?? (async () => {}));
+    this.#cancelGiveBack = client.beforeClosing(giveBack ?? (async () => {}));
   }
 
-  /** No longer held, for any reason. True from the start if the grant arrived too late. */
+  /** No longer held for certain, for any reason. True from the start if the grant arrived too late. Once true, it stays so. */
   get isOver(): boolean {
-    // After a pause, this may be read before our timer has run.
-    if (this.#endedBecause === undefined) this.#endIfLate(this.#clock.passedMs());
-    return this.#endedBecause !== undefined;
+    return this.remainingMs === 0;
   }
 
   /** Aborts with `LEASE_LOST` when it is over. */
   get signal(): AbortSignal {
     const { isOver } = this;
+    this.#wasSignalRead = true;
     this.#ending ??= new AbortController();
     if (isOver) this.#abort();
     return this.#ending.signal;
   }
 
+  get wasSignalRead(): boolean {
+    return this.#wasSignalRead;
+  }
+
   /** How long it is still held for certain, even if the group can't be reached. */
   get remainingMs(): number {
-    return Math.max(0, this.#certainUntilMs - this.#clock.passedMs());
+    if (this.#endedBecause !== undefined) return 0;
+    const nowMs = this.#clock.passedMs();
+    // The caller will act on a 0, so no late renewal may undo it.
+    this.#endIfLate(nowMs, false);
+    return Math.max(0, this.#certainUntilMs - nowMs);
   }
 
   /** How long before the end of the current period the signal aborts. The first period may be shorter than the TTL. */
@@ -119,7 +136,7 @@ export class KeepAlive {
     this.#abort();
   }
 
-  /** Does nothing unless `signal` was read. */
+  /** Does nothing unless the signal exists. */
   #abort(): void {
     if (this.#ending === undefined) return;
     const error = new QuorateError("LEASE_LOST", `${this.#options.what} ${this.#endedBecause ?? ""}.`, {
@@ -133,27 +150,34 @@ export class KeepAlive {
   #renewed(askedAtMs: number, promisedMs: number = this.#options.ttlMs): void {
     // A renewal never shortens the period that was granted before.
     this.#certainUntilMs = Math.max(this.#certainUntilMs, certainUntil(askedAtMs, promisedMs));
+    this.#wasAsleep = false;
     this.#marginMs = promisedMs - certainUntil(0, promisedMs);
     this.#renewAtMs = askedAtMs + promisedMs / 3;
   }
 
-  #endIfLate(nowMs: number): void {
+  /** A cluster that has replaced ours may have the claim from a backup, and not know of later holders. */
+  get #mayRenewLate(): boolean {
+    return !this.#wasSignalRead && this.#options.client.clusterChanges === this.#clusterChangesAtGrant;
+  }
+
+  #endIfLate(nowMs: number, mayRenewLate: boolean): void {
     if (this.#certainUntilMs > nowMs) return;
-    this.#wasAsleep = nowMs - this.#lookedAtMs > sleepMsMin;
-    this.end("could not be renewed in time");
+    this.#wasAsleep ||= nowMs - this.#lookedAtMs > sleepMsMin;
+    if (!mayRenewLate) this.end("could not be renewed in time");
   }
 
   /** Checks whether it has expired or must be renewed, and sets the timer for the next check. */
   #check(): void {
     const nowMs = this.#clock.passedMs();
-    this.#endIfLate(nowMs);
+    this.#endIfLate(nowMs, this.#mayRenewLate);
     this.#lookedAtMs = nowMs;
     if (this.#endedBecause !== undefined) return;
     // A cluster that has replaced ours may not know the lease, so we ask it now.
     const isReplaced = this.#clusterChanges !== this.#options.client.clusterChanges;
     if (isReplaced ? this.#renewAtMs < Number.POSITIVE_INFINITY : this.#renewAtMs <= nowMs)
       void this.#renew();
-    const nextMs = Math.min(this.#certainUntilMs, this.#renewAtMs, nowMs + checkIntervalMs);
+    const endMs = this.#certainUntilMs > nowMs ? this.#certainUntilMs : Number.POSITIVE_INFINITY;
+    const nextMs = Math.min(endMs, this.#renewAtMs, nowMs + checkIntervalMs);
     this.#timer?.clear();
     this.#timer = this.#clock.after(nextMs - nowMs, () => this.#check());
   }
@@ -163,18 +187,20 @@ export class KeepAlive {
     this.#clusterChanges = client.clusterChanges;
     this.#renewAtMs = Number.POSITIVE_INFINITY;
     const askedAtMs = this.#clock.passedMs();
-    const timeoutMs = Math.max(1, this.#certainUntilMs - askedAtMs);
+    const isLate = this.#certainUntilMs <= askedAtMs;
+    const timeoutMs = isLate ? lateRenewalMs : Math.max(1, this.#certainUntilMs - askedAtMs);
+    const { signal } = (this.#ending ??= new AbortController());
     try {
-      const isHeld = await renew({ timeoutMs, signal: this.signal, requestId: "", overtakes: true });
-      if (this.isOver) return;
+      const isHeld = await renew({ timeoutMs, signal, requestId: "", overtakes: true });
+      if (this.#endedBecause !== undefined || (!this.#mayRenewLate && this.isOver)) return;
       if (isHeld) this.#renewed(askedAtMs);
       else this.end("is no longer held by this client");
     } catch (error) {
-      if (error instanceof QuorateError && error.code === "DENIED")
+      if (error instanceof QuorateError && (error.code === "DENIED" || (isLate && !isTemporary(error))))
         this.end(`can't be renewed. ${withoutStop(error.message)}`);
-      // Retry after any other error, as long as there is time.
+      // Retry after any other error.
       this.#renewAtMs = this.#clock.passedMs() + ttlMs / 20;
     }
-    if (!this.isOver) this.#check();
+    if (this.#endedBecause === undefined) this.#check();
   }
 }

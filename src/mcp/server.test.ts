@@ -119,7 +119,7 @@ test.each([
 });
 
 test("a session that has lost its name stays connected until the group can hear that it left a gate", async () => {
-  const lease = { signal: AbortSignal.abort() };
+  const lease = { remainingMs: 0 };
   const areas = { list: async () => [], tryAcquire: async () => ({ kind: "held", lease }) };
   let answer!: () => void;
   const gates = {
@@ -166,7 +166,7 @@ test("an answer names what was lost while its call waited", async () => {
   const waits: Tool["run"] = async (_input, { session }) => {
     session.areas.set("", { areas: ["src"], remainingMs: 0 } as never);
     // Another call has just finished this task.
-    session.tasks.set(7, { task: { signal: AbortSignal.abort(), isEnding: true } } as never);
+    session.tasks.set(7, { task: { isOver: true, isEnding: true } } as never);
     return "You have the lock.";
   };
   const { text } = await caller.call({ run: waits } as Tool, {}, undefined, new AbortController().signal);

@@ -1,4 +1,8 @@
-/** All that one model holds. This process renews it, because a model can't while it thinks or runs a long command. */
+/**
+ * All that one model holds. This process renews it, because a model can't while it thinks or runs a long command.
+ *
+ * We never read a lease's or task's `signal`: that would end its renewals after a sleep, while the model works on.
+ */
 import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/leases/area-face.ts";
@@ -99,7 +103,7 @@ export class ToolSession {
   }
 
   get isOver(): boolean {
-    return this.#held.lease.signal.aborted;
+    return this.#held.lease.remainingMs === 0;
   }
 
   /** What it holds, in words. */
@@ -115,12 +119,12 @@ export class ToolSession {
   /** Drops what could not be renewed, and returns it in words. */
   takeLost(): readonly string[] {
     const before = this.held;
-    // Check `remainingMs`, not `signal`: a signal is created on demand, and then costs an error at release.
     for (const [key, lease] of this.areas) if (lease.remainingMs === 0) this.areas.delete(key);
     for (const [name, lease] of this.locks) if (lease.remainingMs === 0) this.locks.delete(name);
     for (const [id, { task, area }] of this.tasks) {
+      const { isOver, isEnding } = task as HeldTask<Json>;
       // A task that is ending is left to `task_done`.
-      if (!task.signal.aborted || (task as HeldTask<Json>).isEnding) continue;
+      if (!isOver || isEnding) continue;
       this.tasks.delete(id);
       void area?.release();
     }

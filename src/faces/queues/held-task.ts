@@ -87,7 +87,6 @@ export class HeldTask<V extends Json> implements Task<V> {
   #ending: Promise<boolean> | undefined;
   /** Request id of an acknowledgement whose outcome is unknown, for the next try. */
   #requestId = "";
-  #wasSignalRead = false;
 
   constructor(table: TableClient, { queue, ttlMs, askedAtMs, answer }: TaskGrant) {
     const { id, value, key, attempt, token } = answer;
@@ -120,7 +119,6 @@ export class HeldTask<V extends Json> implements Task<V> {
   }
 
   get signal(): AbortSignal {
-    this.#wasSignalRead = true;
     return this.#keepAlive.signal;
   }
 
@@ -155,7 +153,7 @@ export class HeldTask<V extends Json> implements Task<V> {
   async #acknowledge(): Promise<boolean> {
     // The aborted signal may have cut the work short, so the task must run again. The group might still accept an
     // acknowledgement, because claims do not expire while it is down.
-    if (this.#wasSignalRead && this.isOver && this.#requestId === "") {
+    if (this.#keepAlive.wasSignalRead && this.isOver && this.#requestId === "") {
       await this.#leave("giveBack", checkGiveBack({ reason: "It could not be renewed in time." }));
       return false;
     }

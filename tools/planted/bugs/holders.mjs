@@ -323,6 +323,16 @@ export const holderBugs = [
     title: "S19: counts a renewal's time from when it was sent, however late the answer comes",
   },
   {
+    pitfall: 11,
+    bug: "a signal waits for a late renewal",
+    file: "src/faces/keep-alive.ts",
+    text: "return !this.#wasSignalRead &&",
+    becomes: "return",
+    unseen: "simulated clients have their own code for that",
+    test: "src/faces/keep-alive.test.ts",
+    title: "S19: aborts a signal that was read early, although the group still has the claim",
+  },
+  {
     pitfall: 27,
     bug: "a task's return is dropped while there is no leader",
     file: "src/faces/queues/held-task.ts",
@@ -335,7 +345,7 @@ export const holderBugs = [
   {
     pitfall: 27,
     bug: "a task that was told to stop is acknowledged",
-    file: "src/faces/queues/held-task.ts",
+    file: "src/faces/keep-alive.ts",
     text: "this.#wasSignalRead = true;",
     becomes: "",
     unseen: "simulated clients have their own code for that",
