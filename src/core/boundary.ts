@@ -16,6 +16,8 @@ export interface Now {
   readonly wall: Micros;
   /** How much longer to wait for peers, because this agent is busy or starved of CPU. Absent: no longer. */
   readonly slack?: Micros;
+  /** When this agent last came back from a pause of seconds, by `monotonic`. Absent or negative: never. */
+  readonly resumedAt?: Micros;
 }
 
 /** The types of a mechanism. A `promise` binds its sender (vote, ack), so its type prevents sending it before its record is durable. */

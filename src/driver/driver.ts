@@ -86,6 +86,10 @@ interface LinkChange {
 
 /** For all groups together, before the first flush of a turn and again after it. A group's own slices are shorter. */
 const halfTurnMicros = microsFromMs(10);
+/** After a longer time without a turn, the agent was paused or its machine slept (D64). An idle agent has a turn after half of it. */
+const pauseMicros = microsFromMs(4000);
+/** Leases don't expire during a pause that we report. So we report few, or an agent that stalls all the time would never free one. */
+const pauseReportMicros = microsFromMs(60_000);
 
 export class Driver {
   readonly self: AgentId;
@@ -110,7 +114,7 @@ export class Driver {
   /** Groups that were stepped and wait for their background work, the longest waiting first. */
   readonly #stepped = new Set<GroupRunner>();
   #isTurnLong = (): boolean => false;
-  readonly #now: { monotonic: Micros; wall: Micros; slack: Micros };
+  readonly #now: { monotonic: Micros; wall: Micros; slack: Micros; resumedAt: Micros };
   readonly #turn = (): void => this.#runTurn();
   readonly #timer = (): void => this.#timerFired();
   #turnRequested = false;
@@ -121,9 +125,15 @@ export class Driver {
 
   /** Throws what opening the journal throws. */
   constructor(options: DriverOptions) {
+    const { clock } = options;
     this.self = options.self;
     this.#o = options;
-    this.#now = { monotonic: options.clock.monotonic(), wall: options.clock.wall(), slack: 0 as Micros };
+    this.#now = {
+      monotonic: clock.monotonic(),
+      wall: clock.wall(),
+      slack: 0 as Micros,
+      resumedAt: -pauseReportMicros as Micros,
+    };
     this.#pulse = new Pulse({
       send: (peer) => options.network.pulse(peer),
       fellSilent: (group, peer) => this.#fellSilent(group, peer),
@@ -422,6 +432,8 @@ export class Driver {
   #readClock(): void {
     const monotonic = this.#o.clock.monotonic();
     assert(monotonic >= this.#now.monotonic, "the monotonic clock never goes back");
+    const wasPaused = monotonic - this.#now.monotonic > pauseMicros;
+    if (wasPaused && monotonic - this.#now.resumedAt >= pauseReportMicros) this.#now.resumedAt = monotonic;
     this.#now.monotonic = monotonic;
     this.#now.wall = this.#o.clock.wall();
   }
@@ -446,7 +458,13 @@ export class Driver {
   }
 
   get #earliest(): Micros {
-    return Math.min(this.#deadlines.earliest, this.#pulse.deadline, this.#searches.deadline) as Micros;
+    const idleAt = this.#now.monotonic + pauseMicros / 2;
+    return Math.min(
+      this.#deadlines.earliest,
+      this.#pulse.deadline,
+      this.#searches.deadline,
+      idleAt,
+    ) as Micros;
   }
 
   // ── the journal, and the end ──

@@ -358,3 +358,23 @@ describe("the slack of a late agent", () => {
     expect(applied).toBe(expected);
   });
 });
+
+it("D64: an idle agent tells a pause from idle time, and reports one a minute", () => {
+  const world = new World().host();
+  let resumedAt: number | undefined;
+  world.core.onWake = (_, now) => {
+    resumedAt = now.resumedAt;
+    world.core.deadline = far;
+  };
+  world.core.onReceive = () => void (world.core.deadline = world.time as Micros);
+  const after = (steps: number, stepMicros: number): number | undefined => {
+    for (let step = 0; step < steps; step++) world.advance(world.time + stepMicros);
+    world.say("wake");
+    world.settle();
+    world.advance(world.time);
+    return resumedAt;
+  };
+  world.advance(1e6);
+  expect(after(20, 1e6)).toBeLessThan(0);
+  expect([after(1, 5e6), after(11, 5e6), after(1, 5e6)]).toEqual([26e6, 26e6, 86e6]);
+});

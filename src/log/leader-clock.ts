@@ -1,7 +1,8 @@
 /**
  * The clock for the timestamps in the log. It starts from the wall clock and then follows the monotonic clock, so setting the
  * wall clock does not move it. It jumps only if the wall clock is far ahead. A no-op entry then tells the state machines, since
- * some count leases in logged time (R98).
+ * some count leases in logged time (R98). A no-op also follows a pause of the agent, because no client could renew its lease
+ * meanwhile, and state machines don't count the time before a no-op.
  */
 import type { Now } from "../core/index.ts";
 
@@ -14,10 +15,12 @@ const aheadMicrosMax = 1_000_000;
 
 export class LeaderClock {
   #offset: number;
+  #setAt: number;
 
   /** Continues from `time`, the logged time of the last entry. */
   constructor(time: number, now: Now) {
     this.#offset = time - now.monotonic;
+    this.#setAt = now.monotonic;
   }
 
   /** The timestamp for an entry appended now. */
@@ -26,12 +29,13 @@ export class LeaderClock {
   }
 
   /** Whether the clock must be set before the next command. */
-  isBehind(now: Now): boolean {
-    return now.wall - this.at(now) > aheadMicrosMax;
+  mustBeSet(now: Now): boolean {
+    return now.wall - this.at(now) > aheadMicrosMax || (now.resumedAt ?? -1) > this.#setAt;
   }
 
   /** Jumps to the wall clock, unless that is behind. Only for a no-op entry. */
   set(now: Now): void {
     this.#offset = Math.max(this.#offset, now.wall - now.monotonic);
+    this.#setAt = now.monotonic;
   }
 }

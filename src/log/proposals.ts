@@ -87,7 +87,7 @@ function append(state: LogState, leading: LeaderState, commands: readonly Uint8A
   if (inFlight > 0 && inFlight + byteLength > inFlightMax)
     return { kind: "overloaded", inFlight, inFlightMax };
   // No limit applies: the entry is small, and there is at most one for each batch.
-  if (leading.clock.isBehind(state.now)) appendOwn(state, leading, "noop", emptyBytes);
+  if (leading.clock.mustBeSet(state.now)) appendOwn(state, leading, "noop", emptyBytes);
   const first = (state.log.last + 1) as LogIndex;
   const time = leading.clock.at(state.now);
   for (let from = 0; from < commands.length;) from = appendRun(state, time, commands, from);

@@ -68,7 +68,7 @@ function canPropose(state: PbftState): boolean {
 
 function stamped(state: PbftState, requests: readonly Request[]): Batch {
   const { clock } = state;
-  const isNew = clock === undefined || clock.isBehind(state.now);
+  const isNew = clock === undefined || clock.mustBeSet(state.now);
   state.clock ??= new LeaderClock(state.position.time, state.now);
   if (isNew) state.clock.set(state.now);
   // A faulty primary may have pushed logged time ahead. Then it stands still until the clocks catch up.

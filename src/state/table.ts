@@ -38,8 +38,8 @@ export type Next = { readonly next?: string };
 
 export interface TableClock {
   /**
-   * Milliseconds since the first command, never overstated: intervals in which a clock may have been set or the leader
-   * changed do not count. So every promised duration is at least that long.
+   * Milliseconds since the first command, never overstated: intervals in which a clock may have been set, or the leader
+   * changed or was paused, do not count. So every promised duration is at least that long.
    */
   readonly now: number;
   /** Logged time of the last command, in milliseconds since 1970. */

@@ -99,6 +99,15 @@ describe("logged time", () => {
     expect([alone.entries, three.entries]).toEqual([entries, entries]);
   });
 
+  test("R98: one no-op entry follows a pause of the agent", () => {
+    const clocks = new Clocks({ voters: 1 });
+    clocks.cluster.run(10);
+    clocks.cluster.now.resumedAt = clocks.cluster.now.monotonic;
+    clocks.propose("after");
+    clocks.propose("later");
+    expect(clocks.entries.map(([kind]) => kind)).toEqual(["noop", "noop", "command", "command"]);
+  });
+
   test("R98: does not jump at a membership change", () => {
     const clocks = new Clocks();
     clocks.setWall(60);
