@@ -34,6 +34,11 @@ export class FakeClock implements FaceClock {
     this.#sleptMs += ms;
   }
 
+  /** Lets the process stall: time passes, and its timers fire late. */
+  stall(ms: number): void {
+    this.#nowMs += ms;
+  }
+
   after(delayMs: number, task: () => void): FaceTimer {
     const entry: Task = { atMs: this.#nowMs + delayMs, order: this.#order++, task, referenced: false };
     this.#tasks.add(entry);

@@ -53,6 +53,30 @@ describe("waiting calls", () => {
     expect(expired).toEqual(["early", "middle", "late"]);
   });
 
+  test.each([
+    [150, 50],
+    [20_000, 1000],
+  ])("whose deadline passes in a stall of %i ms get %i ms to read their answer", (stallMs, graceMs) => {
+    const { clock, expired, add } = world();
+    add("stalled", 100);
+    clock.stall(stallMs);
+    add("made afterwards", stallMs + 10);
+    clock.advance(graceMs - 1);
+    expect(expired).toEqual(["made afterwards"]);
+    clock.advance(1);
+    expect(expired).toEqual(["made afterwards", "stalled"]);
+  });
+
+  test("expire even if the process stalls again and again", () => {
+    const { clock, expired, add } = world();
+    add("stalled", 100);
+    for (let count = 0; count < 2; count++) {
+      clock.stall(6000);
+      clock.advance(0);
+    }
+    expect(expired).toEqual(["stalled"]);
+  });
+
   test("don't expire after they have left, whatever their place in the list", () => {
     const { clock, waiters, expired, add } = world();
     const [first, middle, last] = [add("first", 10), add("middle", 10), add("last", 10)];

@@ -10,6 +10,10 @@ import { listenToAbort, stopListeningToAbort, type AbortListener } from "../plat
 const timerMsMax = 60 * 60 * 1000;
 /** The longest timer once no call waits. Until it fires, it keeps us in memory, and through `hold` a whole closed group. */
 const idleTimerMsMax = 5000;
+/** If we notice a deadline later than this, the process has stalled. */
+const stallMsMin = 5;
+/** Node runs timers before it reads sockets. So after a stall, a call gets as much time again as it is late, but at most this. */
+const graceMsMax = 1000;
 
 /**
  * A call that waits. `expire` is called after its deadline has passed and it has left the list, `aborted` when its signal
@@ -22,6 +26,8 @@ export abstract class Waiter implements AbortListener {
   previousWaiter: Waiter | undefined = undefined;
   nextWaiter: Waiter | undefined = undefined;
   waits = false;
+  /** Only once, so that calls also time out in a process that is always late. */
+  hadGrace = false;
 
   abstract expire(): void;
   abstract aborted(): void;
@@ -128,6 +134,11 @@ export class Waiters {
     const due: Waiter[] = [];
     let earliestMs = Number.POSITIVE_INFINITY;
     for (let waiter = this.#first; waiter !== undefined; waiter = waiter.nextWaiter) {
+      const lateMs = nowMs - waiter.deadlineMs;
+      if (lateMs > stallMsMin && !waiter.hadGrace) {
+        waiter.hadGrace = true;
+        waiter.deadlineMs = nowMs + Math.min(lateMs, graceMsMax);
+      }
       if (waiter.deadlineMs <= nowMs) due.push(waiter);
       else earliestMs = Math.min(earliestMs, waiter.deadlineMs);
     }
