@@ -2,6 +2,7 @@
 import { badOption } from "../core/arguments.ts";
 import type { QuorateError } from "../core/errors.ts";
 import { groupDefault, groupName, type GroupName } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 import { withHintIfUnreachable, type ClientOptions, ClientPool, silentAgent } from "../client/client-pool.ts";
 import {
   agentSocketsIn,
@@ -236,12 +237,15 @@ async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<H
   const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
   // Not shared between calls: its timer outlives the call, and may be a fake one of a user's test that never fires.
   const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
+  // A later failure does not show that no agent runs: an agent, or this process, has stalled.
+  const promptUntilMs = nodeFaceClock.nowMs() + 0.9 * Math.min(timeoutMs, limits.handshakeMsMax);
   return attempts.attempt((attempt: Attempt<Host>) => {
     let finder: Finder | undefined;
     const failed = (error: QuorateError): void => {
       const isNone = error.code === "CANNOT_CONNECT" || error.code === "DATA_MISSING";
       // In a database, another replica may be about to take over.
-      if ((ifNone === "fail" && finder === undefined) || !isNone) return attempt.fail(error);
+      const waits = ifNone === "wait" || finder !== undefined || nodeFaceClock.nowMs() > promptUntilMs;
+      if (!isNone || !waits) return attempt.fail(error);
       attempt.whenLate = () => withHintIfUnreachable(error, finder && noReplicaHint);
       attempt.again(undefined);
     };
