@@ -1,5 +1,6 @@
 /** Goal: a panel comes to what its voters say, whatever they do wrong, and asks no more of them than it needs. */
-import { describe, expect, it, vi } from "vitest";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { collectGarbage } from "../../../test/support/collect-garbage.ts";
 import { createPanel, type PanelOptions, type Voter } from "./panel.ts";
 
@@ -95,6 +96,21 @@ describe("a panel", () => {
       broken: "no such model",
       wrong: "maybe is none of the choices: merge, reject",
     });
+  });
+
+  it("waits for a voter while another blocks the process beyond the time limit", async () => {
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const voters: PanelOptions["voters"] = {
+      model: async () => nextTurn("reject"),
+      tests: () => {
+        // After `execSync`, Node runs overdue timers before it reads the model's answer.
+        vi.runOnlyPendingTimers();
+        return "reject";
+      },
+    };
+    const outcome = await createPanel({ choices, voters }).ask("Merge 17?");
+    expect(outcome).toMatchObject({ choice: "reject", cast: 2, abstained: 0 });
   });
 
   it("shows each voter the choices in an order of its own, and the same each time", async () => {

@@ -21,6 +21,7 @@ import { orderedFor } from "./choice-order.ts";
 import { asGiven, checker, checkSignal, checkTimeoutMs, type Checks } from "../options.ts";
 import { totalOf } from "../../voting/ballots.ts";
 import { listenToAbort, stopListeningToAbort } from "../../platform/signals.ts";
+import { childTimer } from "../../platform/timer.ts";
 
 /** What a voter is asked. `signal` aborts when its time is over, or when the call is aborted. */
 export interface PanelQuestion {
@@ -42,7 +43,7 @@ export interface PanelOptions {
   readonly rule?: Rule | undefined;
   /** How much weight must choose, or say that it abstains. Default: more than half, and voters that fail count too. */
   readonly quorum?: number | undefined;
-  /** Default 60,000. */
+  /** Default 60,000. A stall of this process, as in `execSync`, counts as 500 at most. */
   readonly voterTimeoutMs?: number | undefined;
   /** Asked if the panel comes to no outcome, for example `askPerson`. Its choice then counts alone. There is no time-out. */
   readonly otherwise?: Voter | undefined;
@@ -197,7 +198,7 @@ class Poll {
   async #ask(name: string, voter: Voter, timeoutMs?: number): Promise<Ballot> {
     const { text, question, signal } = this.#parts;
     const ending = new AbortController();
-    const timer = timeoutMs === undefined ? undefined : setTimeout(() => ending.abort(), timeoutMs);
+    const timer = timeoutMs === undefined ? undefined : childTimer(timeoutMs, () => ending.abort());
     const over = ending.signal;
     const late = new Promise<never>((_, reject) => {
       over.addEventListener("abort", () => reject(new Error("no answer in time")));
@@ -218,7 +219,7 @@ class Poll {
       if (signal?.aborted === true) throw abortedError("notDone");
       this.#reasons.set(name, thrownMessage(error));
     } finally {
-      clearTimeout(timer);
+      timer?.clear();
       stopListeningToAbort(signal, listener);
     }
     return { abstain: true };
