@@ -1,7 +1,7 @@
 /** Goal: the rules of src/database/SPEC.md. Method: an engine in memory with small limits, whose connection breaks. Real ones are in `test/integration`. */
 import { promisify } from "node:util";
 import fc from "fast-check";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Disk } from "../src/journal/disk.ts";
 import { nodeFaceClock } from "../src/platform/face-clock.ts";
 import { runJournalTests } from "../src/testing/journals.ts";
@@ -160,6 +160,22 @@ describe("a writer", () => {
     const [flushing, other] = [writer.flush(), take(engine)];
     await expect(flushing).rejects.toMatchObject({ code: "DATA_LOCKED" });
     (await other).close();
+  });
+
+  it("E4: goes on retrying after its process stood still, and gives up after 3 s of waiting", async () => {
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const engine = new MemoryEngine();
+    engine.fates.push("answerLost");
+    const taking = take(engine);
+    // After a stall, the overdue timers run first. An engine's own timeout then drops the answer.
+    vi.runOnlyPendingTimers();
+    const writer = await taking;
+    await writer.flush();
+    vi.spyOn(engine, "commit").mockReturnValue(new Promise(() => {}));
+    const flushing = writer.flush();
+    await Promise.allSettled([flushing, vi.advanceTimersByTimeAsync(3000)]);
+    await expect(flushing).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
   });
 
   it("E4: counts a transaction that it only found there once a later commit is confirmed", async () => {

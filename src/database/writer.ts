@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { Queue } from "../core/queue.ts";
 import { nodeFaceClock } from "../platform/face-clock.ts";
+import { childTimer, type Timer } from "../platform/timer.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 
 /** How long others wait for a writer that has gone silent. */
@@ -205,7 +206,7 @@ export class Writer {
     const holdsUntilMs = nodeFaceClock.passedMs() + leaseShare * head.leaseMs;
     // Others may see a shorter lease before we hear that it is stored.
     this.#holdsUntilMs = Math.min(this.#holdsUntilMs, holdsUntilMs);
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     this.#lastError = undefined;
     const late = new Promise<never>((_resolve, reject) => {
       const fail = (): void =>
@@ -217,10 +218,10 @@ export class Writer {
               "Check the way to it, and whether it waits for a lock or a synchronous standby.",
             ),
         );
-      timer = setTimeout(() => setImmediate(fail), Math.max(head.leaseMs, leaseMs) + graceMs);
+      timer = childTimer(Math.max(head.leaseMs, leaseMs) + graceMs, () => setImmediate(fail));
     });
     const isDone = await Promise.race([this.#attempt(expected, transaction, "first"), late]).finally(() =>
-      clearTimeout(timer),
+      timer?.clear(),
     );
     if (isDone) this.#head = head;
     if (isDone && this.#failure === undefined) this.#holdsUntilMs = holdsUntilMs;
