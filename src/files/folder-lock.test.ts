@@ -11,13 +11,14 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import timers from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../test/support/child.ts";
 import { failure, temporaryFolder, until } from "../../test/support/runtime.ts";
-import { skipTime } from "../../test/support/skip-time.ts";
 import { createDataFolder, DataFolder } from "./data-folder.ts";
 import { FolderLock, LockHolder, lockHolder } from "./folder-lock.ts";
 import {
@@ -167,10 +168,18 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     } finally {
       clearInterval(rewriting);
     }
-    skipTime(9000);
-    const beganAtMs = performance.now();
+    let waitedMs = 0;
+    const pause = vi.spyOn(timers, "setTimeout").mockImplementation(async (ms = 0) => {
+      waitedMs += ms;
+      return timers.setImmediate();
+    });
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      pause.mockRestore();
+      syncBuiltinESMExports();
+    });
     (await FolderLock.acquire(path)).release();
-    expect(performance.now() - beganAtMs).toBeGreaterThanOrEqual(9990);
+    expect(waitedMs).toBeGreaterThanOrEqual(10_000);
     expect(leftIn(path)).toEqual(["owner.4"]);
   });
 

@@ -129,13 +129,12 @@ export async function isSilent(folder: string, number: number, forMs: number): P
   const path = ownerPath(folder, number);
   const first = stampOf(path);
   if (first === undefined) return false;
-  const endsAtMs = performance.now() + forMs;
-  do {
+  // We count polls, not time: if the machine slept, the owner could not rewrite its file either.
+  for (let waitedMs = 0; waitedMs < forMs; waitedMs += stampMs) {
     // oxlint-disable-next-line no-await-in-loop -- polls
     await setTimeout(stampMs);
-    // Check after the wait, so that a process that was suspended in between still checks once more.
     if (stampOf(path) !== first) return false;
-  } while (performance.now() < endsAtMs);
+  }
   return true;
 }
 
