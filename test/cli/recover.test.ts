@@ -1,5 +1,5 @@
 /** Goal: a group that has lost its quorum for good continues from one survivor's disk, and no old member can rejoin it. Method: three real agents, two of whose folders are deleted. */
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -42,7 +42,16 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     // agent_1 answers, so it is not lost, and together they are enough.
     const whole = place.start(["agent", "--data", join(".quorate", "agent_1")]);
     await whole.shows(/Ctrl-C stops it/);
-    const unneeded = await place.run(["recover", "--data", folder, "--force"]);
+    // The command stands still beyond its time limit, just after it has dialled.
+    const stall = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)";
+    const dial = `function (...given) { Socket.prototype.connect = connect; setImmediate(() => ${stall}); return connect.apply(this, given); }`;
+    writeFileSync(
+      "stall.cjs",
+      `const { Socket } = require("node:net"), { connect } = Socket.prototype; Socket.prototype.connect = ${dial};`,
+    );
+    const unneeded = await place.runProcess(["recover", "--data", folder, "--force"], "", {
+      NODE_OPTIONS: "-r ./stall.cjs",
+    });
     expect([unneeded.code, unneeded.stderr]).toEqual([
       1,
       expect.stringContaining("No recovery is needed: agent_1 ("),

@@ -176,9 +176,12 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   ]);
   addresses.delete(agent);
   const views = await Promise.all(
-    [...addresses].map(async ([id, address]) =>
-      queryAgent(remotePlace(id, address, credentials), answerMsMax, allGroups),
-    ),
+    [...addresses].map(async ([id, address]) => {
+      const place = remotePlace(id, address, credentials);
+      const view = await queryAgent(place, answerMsMax, allGroups);
+      // We ask once more: if this process stood still, its time ran out although the member runs.
+      return view.groups.size > 0 ? view : queryAgent(place, answerMsMax, allGroups);
+    }),
   );
   const cluster = clusterIdText(readIdentity(data).cluster);
   const answering = views.filter(({ id, report }) => report?.cluster === cluster && addresses.has(id));
