@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { Queue } from "../core/queue.ts";
 import { nodeFaceClock } from "../platform/face-clock.ts";
-import { childTimer, type Timer } from "../platform/timer.ts";
+import { answerTimer, type Timer } from "../platform/timer.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 
 /** How long others wait for a writer that has gone silent. */
@@ -218,7 +218,7 @@ export class Writer {
               "Check the way to it, and whether it waits for a lock or a synchronous standby.",
             ),
         );
-      timer = childTimer(Math.max(head.leaseMs, leaseMs) + graceMs, () => setImmediate(fail));
+      timer = answerTimer(Math.max(head.leaseMs, leaseMs) + graceMs, () => setImmediate(fail));
     });
     const isDone = await Promise.race([this.#attempt(expected, transaction, "first"), late]).finally(() =>
       timer?.clear(),

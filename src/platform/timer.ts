@@ -37,7 +37,7 @@ export class Timer {
   }
 }
 
-/** A time limit for a child process. After Ctrl-Z, a plain timer would fire before the child's waiting answer is read. */
-export function childTimer(delayMs: number, task: () => void): Timer {
+/** A time limit for an answer. After Ctrl-Z or `execSync`, a plain timer would fire before the waiting answer is read. */
+export function answerTimer(delayMs: number, task: () => void): Timer {
   return new Timer(delayMs, task, 500).ref();
 }

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 
 import type { GroupStatus } from "../../net/gateway.ts";
-import { childTimer, type Timer } from "../../platform/timer.ts";
+import { answerTimer, type Timer } from "../../platform/timer.ts";
 import { CommandFailure, type Failure, failureFrom, isDataLoss, refusal } from "../failure.ts";
 import { mainFile } from "../package-root.ts";
 import type { AgentFolder } from "./cluster-folder.ts";
@@ -198,7 +198,7 @@ export class AgentProcess {
     const child = this.#child;
     if (child === undefined) return;
     tell(child, "stop");
-    const timer = childTimer(stopMsMax, () => child.kill("SIGKILL"));
+    const timer = answerTimer(stopMsMax, () => child.kill("SIGKILL"));
     await this.#exited;
     timer.clear();
   }
@@ -264,7 +264,7 @@ export class AgentProcess {
       });
     });
     const silent = new Promise<void>((resolve) => {
-      this.#reportTimer = childTimer(silentMsMax, resolve);
+      this.#reportTimer = answerTimer(silentMsMax, resolve);
     });
     await Promise.race([listening, this.#exited, silent]);
     this.#reportTimer?.clear();

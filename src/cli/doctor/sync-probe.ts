@@ -9,7 +9,7 @@ import { join } from "node:path";
 
 import { limits } from "../../core/limits.ts";
 import { syncReport, type SyncReport } from "../../files/sync-times.ts";
-import { childTimer } from "../../platform/timer.ts";
+import { answerTimer } from "../../platform/timer.ts";
 
 export type SyncProbeResult =
   | { readonly kind: "synced"; readonly syncs: SyncReport }
@@ -39,7 +39,7 @@ export async function probeSyncs(folder: string): Promise<SyncProbeResult> {
     if (child.pid === undefined) return;
     let text = "";
     child.stdout.setEncoding("utf8").on("data", (part: string) => (text += part));
-    const late = childTimer(timeoutMs, () => {
+    const late = answerTimer(timeoutMs, () => {
       child.removeAllListeners("close").kill("SIGKILL");
       child.stdout.destroy();
       child.unref();

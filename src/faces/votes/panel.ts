@@ -21,7 +21,7 @@ import { orderedFor } from "./choice-order.ts";
 import { asGiven, checker, checkSignal, checkTimeoutMs, type Checks } from "../options.ts";
 import { totalOf } from "../../voting/ballots.ts";
 import { listenToAbort, stopListeningToAbort } from "../../platform/signals.ts";
-import { childTimer } from "../../platform/timer.ts";
+import { answerTimer } from "../../platform/timer.ts";
 
 /** What a voter is asked. `signal` aborts when its time is over, or when the call is aborted. */
 export interface PanelQuestion {
@@ -198,7 +198,7 @@ class Poll {
   async #ask(name: string, voter: Voter, timeoutMs?: number): Promise<Ballot> {
     const { text, question, signal } = this.#parts;
     const ending = new AbortController();
-    const timer = timeoutMs === undefined ? undefined : childTimer(timeoutMs, () => ending.abort());
+    const timer = timeoutMs === undefined ? undefined : answerTimer(timeoutMs, () => ending.abort());
     const over = ending.signal;
     const late = new Promise<never>((_, reject) => {
       over.addEventListener("abort", () => reject(new Error("no answer in time")));
