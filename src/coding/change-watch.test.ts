@@ -9,7 +9,8 @@ async function watched() {
   onTestFinished(() => void vi.useRealTimers());
   const files = new Map<string, FileStamp>();
   const changes = vi.fn<Worktree["changes"]>(async () => new Map(files));
-  const watch = new ChangeWatch({ changes, areaOf: (path: string) => path } as unknown as Worktree);
+  const tree = { changes, areaOf: (path: string) => path, deletedByMs: () => Date.now() };
+  const watch = new ChangeWatch(tree as unknown as Worktree);
   const write = (path: string): void => {
     vi.advanceTimersByTime(100);
     files.set(path, { size: 1, changedMs: Date.now(), isLink: false, isClean: false });
@@ -21,7 +22,7 @@ async function watched() {
     return found;
   };
   await end("start");
-  return { watch, write, end, failOnce: () => changes.mockResolvedValueOnce(undefined) };
+  return { watch, files, write, end, failOnce: () => changes.mockResolvedValueOnce(undefined) };
 }
 
 test("after git has failed, a long shell is not blamed for the edits of other sessions", async () => {
@@ -48,4 +49,14 @@ test("the next look finds what a shell changed when git failed, and not what cam
   expect(await end("sed")).toEqual([]);
   write("b");
   expect(await end("read")).toEqual(["a by bob", "b by undefined"]);
+});
+
+test("a shell that ended when git failed is not blamed for a file that may have been deleted later", async () => {
+  const { watch, files, end, failOnce } = await watched();
+  watch.begin("ls", "bob", undefined);
+  failOnce();
+  await end("ls");
+  vi.advanceTimersByTime(100);
+  files.set("a", { size: -1, changedMs: -1, isLink: false, isClean: false });
+  expect(await end("read")).toEqual(["a by undefined"]);
 });

@@ -124,9 +124,9 @@ export class ChangeWatch {
     const latestMs = changedMs < 0 ? this.tree.deletedByMs(path) : changedMs;
     const ranThen = ({ sinceMs }: ToolCall): boolean =>
       isFirstLook && (changedMs < 0 || sinceMs === 0) ? false : latestMs >= sinceMs - clockLagMs;
-    const shells = new Set(
-      calls.filter((call) => call.areas === undefined && ranThen(call)).map(({ session }) => session),
-    );
+    // A file may have been deleted after a shell's end, too.
+    const whose = ({ session, untilMs }: ToolCall) => (latestMs <= untilMs ? session : undefined);
+    const shells = new Set(calls.filter((call) => call.areas === undefined && ranThen(call)).map(whose));
     if (shells.size === 0 && (isFirstLook || isClean)) return undefined;
     return { area, by: shells.size === 1 ? [...shells][0] : undefined, isUndone: isClean };
   }
