@@ -3,7 +3,10 @@
  */
 import { expect, it, vi } from "vitest";
 import { notDone } from "../core/errors.ts";
+import { Claim } from "./claim.ts";
 import { KeepAlive } from "./keep-alive.ts";
+import { HeldLease } from "./leases/held-lease.ts";
+import { TableClient } from "./table-client.ts";
 import { SmallWorld } from "./test-world.ts";
 
 /** By default, the first renewal is due after a second. */
@@ -111,4 +114,20 @@ it("S19: does not trust a late answer of a cluster that has just replaced its ow
   });
   await small.pass(1000);
   expect(held.isOver).toBe(true);
+});
+
+it("neither keeps the process alive nor piles up renewals in a long outage", async () => {
+  const small = new SmallWorld({});
+  const { client, connection } = small.join("ann");
+  const claim = new Claim(new TableClient(client, "leases", { of: "lease" }), "deploy", {
+    ttlMs: 3000,
+    signal: undefined,
+    timeoutMs: undefined,
+  });
+  const send = vi.spyOn(claim, "send");
+  const lease = new HeldLease(claim, 1, { token: 1, place: 0, index: 1, askedAtMs: 0 });
+  connection.isCut = true;
+  await small.pass(200_000);
+  expect([client.waiters.count, send.mock.calls.length]).toEqual([0, 2]);
+  expect(lease.remainingMs).toBe(0);
 });

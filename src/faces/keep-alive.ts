@@ -15,7 +15,7 @@ import { certainUntil } from "../state/index.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
 import { isTemporary } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
-import { checkWhole, type CheckedCall } from "./options.ts";
+import { checkWhole, ordinaryCall, type CheckedCall } from "./options.ts";
 
 export interface KeepAliveOptions {
   readonly client: GroupClient;
@@ -40,8 +40,6 @@ export const ttlMsMin = 100;
 const checkIntervalMs = 500;
 /** If this long passed between two checks, the machine slept or the process was paused. */
 const sleepMsMin = 2000;
-/** The timeout of a renewal after the time is over. It is long, so that renewals don't pile up during an outage. */
-const lateRenewalMs = 60_000;
 
 /**
  * A waiting client sends a command at least this often. The group's time advances only with log entries, and time
@@ -71,6 +69,7 @@ export class KeepAlive {
   #timer: FaceTimer | undefined;
   #wasAsleep = false;
   #wasSignalRead = false;
+  #hasRenewalFailed = false;
   /** The client's `clusterChanges` at the grant, and when the last request was sent. */
   readonly #clusterChangesAtGrant: number;
   #clusterChanges: number;
@@ -151,6 +150,7 @@ export class KeepAlive {
     // A renewal never shortens the period that was granted before.
     this.#certainUntilMs = Math.max(this.#certainUntilMs, certainUntil(askedAtMs, promisedMs));
     this.#wasAsleep = false;
+    this.#hasRenewalFailed = false;
     this.#marginMs = promisedMs - certainUntil(0, promisedMs);
     this.#renewAtMs = askedAtMs + promisedMs / 3;
   }
@@ -188,10 +188,12 @@ export class KeepAlive {
     this.#renewAtMs = Number.POSITIVE_INFINITY;
     const askedAtMs = this.#clock.passedMs();
     const isLate = this.#certainUntilMs <= askedAtMs;
-    const timeoutMs = isLate ? lateRenewalMs : Math.max(1, this.#certainUntilMs - askedAtMs);
+    const timeoutMs = isLate ? ordinaryCall.timeoutMs : Math.max(1, this.#certainUntilMs - askedAtMs);
     const { signal } = (this.#ending ??= new AbortController());
+    // An outage may last for ever. Renewals must neither pile up then, nor keep the process alive.
+    const inOutage = isLate && this.#hasRenewalFailed && ({ isInBackground: true } as const);
     try {
-      const isHeld = await renew({ timeoutMs, signal, requestId: "", overtakes: true });
+      const isHeld = await renew({ timeoutMs, signal, requestId: "", overtakes: true, ...inOutage });
       if (this.#endedBecause !== undefined || (!this.#mayRenewLate && this.isOver)) return;
       if (isHeld) this.#renewed(askedAtMs);
       else this.end("is no longer held by this client");
@@ -199,6 +201,7 @@ export class KeepAlive {
       if (error instanceof QuorateError && (error.code === "DENIED" || (isLate && !isTemporary(error))))
         this.end(`can't be renewed. ${withoutStop(error.message)}`);
       // Retry after any other error.
+      this.#hasRenewalFailed = true;
       this.#renewAtMs = this.#clock.passedMs() + ttlMs / 20;
     }
     if (this.#endedBecause === undefined) this.#check();
