@@ -16,8 +16,8 @@ export interface Now {
   readonly wall: Micros;
   /** How much longer to wait for peers, because this agent is busy or starved of CPU. Absent: no longer. */
   readonly slack?: Micros;
-  /** When this agent last came back from a pause of seconds, by `monotonic`. Absent or negative: never. */
-  readonly resumedAt?: Micros;
+  /** For how long this agent has stood still so far, in pauses of seconds. Absent: not at all. */
+  readonly paused?: Micros;
 }
 
 /** The types of a mechanism. A `promise` binds its sender (vote, ack), so its type prevents sending it before its record is durable. */

@@ -75,7 +75,7 @@ export interface StateMachine<Command, Answer, Question, Reply> {
   /** Whether this answer says that the command was turned down, like a failed comparison. Only for showing the log. */
   isDeclined?(answer: Answer, command: Command): boolean;
   /**
-   * Logged time may have jumped: there is a new leader, or the leader's clock was set. It is `time` now, in the milliseconds
+   * Logged time may have jumped: there is a new leader, or the leader was paused or its clock was set. It is `time` now, in the milliseconds
    * of `ApplyContext`. Between two commands without such a call, logged time runs like one machine's monotonic clock. Across
    * a call we only know that it did not fall, so timeouts must not count the time since the last command. The call is part
    * of the replicated input: it may change the state deterministically, and must not fail. Don't rely on a call before the

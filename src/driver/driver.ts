@@ -88,7 +88,7 @@ interface LinkChange {
 const halfTurnMicros = microsFromMs(10);
 /** After a longer time without a turn, the agent was paused or its machine slept (D64). An idle agent has a turn after half of it. */
 const pauseMicros = microsFromMs(4000);
-/** Leases don't expire during a pause that we report. So we report few, or an agent that stalls all the time would never free one. */
+/** Leases don't expire during a pause that we report. So we report few, or an agent that stalls every few seconds would never free one. */
 const pauseReportMicros = microsFromMs(60_000);
 
 export class Driver {
@@ -114,7 +114,8 @@ export class Driver {
   /** Groups that were stepped and wait for their background work, the longest waiting first. */
   readonly #stepped = new Set<GroupRunner>();
   #isTurnLong = (): boolean => false;
-  readonly #now: { monotonic: Micros; wall: Micros; slack: Micros; resumedAt: Micros };
+  readonly #now: { monotonic: Micros; wall: Micros; slack: Micros; paused: Micros };
+  #pauseReportedAt = Number.NEGATIVE_INFINITY;
   readonly #turn = (): void => this.#runTurn();
   readonly #timer = (): void => this.#timerFired();
   #turnRequested = false;
@@ -132,7 +133,7 @@ export class Driver {
       monotonic: clock.monotonic(),
       wall: clock.wall(),
       slack: 0 as Micros,
-      resumedAt: -pauseReportMicros as Micros,
+      paused: 0 as Micros,
     };
     this.#pulse = new Pulse({
       send: (peer) => options.network.pulse(peer),
@@ -432,8 +433,11 @@ export class Driver {
   #readClock(): void {
     const monotonic = this.#o.clock.monotonic();
     assert(monotonic >= this.#now.monotonic, "the monotonic clock never goes back");
-    const wasPaused = monotonic - this.#now.monotonic > pauseMicros;
-    if (wasPaused && monotonic - this.#now.resumedAt >= pauseReportMicros) this.#now.resumedAt = monotonic;
+    const gap = monotonic - this.#now.monotonic;
+    if (gap > pauseMicros && monotonic - this.#pauseReportedAt >= pauseReportMicros) {
+      this.#now.paused = (this.#now.paused + gap) as Micros;
+      this.#pauseReportedAt = monotonic;
+    }
     this.#now.monotonic = monotonic;
     this.#now.wall = this.#o.clock.wall();
   }

@@ -361,9 +361,9 @@ describe("the slack of a late agent", () => {
 
 it("D64: an idle agent tells a pause from idle time, and reports one a minute", () => {
   const world = new World().host();
-  let resumedAt: number | undefined;
+  let paused: number | undefined;
   world.core.onWake = (_, now) => {
-    resumedAt = now.resumedAt;
+    paused = now.paused;
     world.core.deadline = far;
   };
   world.core.onReceive = () => void (world.core.deadline = world.time as Micros);
@@ -372,9 +372,9 @@ it("D64: an idle agent tells a pause from idle time, and reports one a minute", 
     world.say("wake");
     world.settle();
     world.advance(world.time);
-    return resumedAt;
+    return paused;
   };
   world.advance(1e6);
-  expect(after(20, 1e6)).toBeLessThan(0);
-  expect([after(1, 5e6), after(11, 5e6), after(1, 5e6)]).toEqual([26e6, 26e6, 86e6]);
+  expect(after(20, 1e6)).toBe(0);
+  expect([after(1, 5e6), after(11, 5e6), after(1, 5e6)]).toEqual([5e6, 5e6, 10e6]);
 });

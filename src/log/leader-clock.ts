@@ -15,12 +15,14 @@ const aheadMicrosMax = 1_000_000;
 
 export class LeaderClock {
   #offset: number;
-  #setAt: number;
+  /** `monotonic` and `paused` at the last command or no-op. */
+  #stampedAt = 0;
+  #paused = 0;
 
   /** Continues from `time`, the logged time of the last entry. */
   constructor(time: number, now: Now) {
     this.#offset = time - now.monotonic;
-    this.#setAt = now.monotonic;
+    this.stamp(now);
   }
 
   /** The timestamp for an entry appended now. */
@@ -28,14 +30,25 @@ export class LeaderClock {
     return now.monotonic + this.#offset;
   }
 
-  /** Whether the clock must be set before the next command. */
+  /** Like `at`, for commands. */
+  stamp(now: Now): number {
+    this.#stampedAt = now.monotonic;
+    this.#paused = now.paused ?? 0;
+    return this.at(now);
+  }
+
+  /**
+   * Whether the clock must be set before the next command. That voids all time since the last one, so pauses must fill most
+   * of it. A holder renews three times per TTL, and so outlasts a pause that is shorter than the time between its renewals.
+   */
   mustBeSet(now: Now): boolean {
-    return now.wall - this.at(now) > aheadMicrosMax || (now.resumedAt ?? -1) > this.#setAt;
+    const wasPaused = 2 * ((now.paused ?? 0) - this.#paused) > now.monotonic - this.#stampedAt;
+    return now.wall - this.at(now) > aheadMicrosMax || wasPaused;
   }
 
   /** Jumps to the wall clock, unless that is behind. Only for a no-op entry. */
   set(now: Now): void {
     this.#offset = Math.max(this.#offset, now.wall - now.monotonic);
-    this.#setAt = now.monotonic;
+    this.stamp(now);
   }
 }

@@ -89,7 +89,7 @@ function append(state: LogState, leading: LeaderState, commands: readonly Uint8A
   // No limit applies: the entry is small, and there is at most one for each batch.
   if (leading.clock.mustBeSet(state.now)) appendOwn(state, leading, "noop", emptyBytes);
   const first = (state.log.last + 1) as LogIndex;
-  const time = leading.clock.at(state.now);
+  const time = leading.clock.stamp(state.now);
   for (let from = 0; from < commands.length;) from = appendRun(state, time, commands, from);
   replicate(state, leading);
   return { kind: "accepted", count: commands.length, first };

@@ -72,7 +72,7 @@ function stamped(state: PbftState, requests: readonly Request[]): Batch {
   state.clock ??= new LeaderClock(state.position.time, state.now);
   if (isNew) state.clock.set(state.now);
   // A faulty primary may have pushed logged time ahead. Then it stands still until the clocks catch up.
-  const near = Math.min(state.clock.at(state.now), state.now.wall + clockDifference / 2);
+  const near = Math.min(state.clock.stamp(state.now), state.now.wall + clockDifference / 2);
   return {
     view: state.view,
     time: Math.max(state.newestTime, near),

@@ -102,10 +102,20 @@ describe("logged time", () => {
   test("R98: one no-op entry follows a pause of the agent", () => {
     const clocks = new Clocks({ voters: 1 });
     clocks.cluster.run(10);
-    clocks.cluster.now.resumedAt = clocks.cluster.now.monotonic;
+    clocks.cluster.now.paused = 6000 as Micros;
     clocks.propose("after");
     clocks.propose("later");
     expect(clocks.entries.map(([kind]) => kind)).toEqual(["noop", "noop", "command", "command"]);
+  });
+
+  test("R98: no no-op entry voids a long idle time because of a short pause in it", () => {
+    const clocks = new Clocks({ voters: 1 });
+    for (const paused of [4000, 8000, 12_000]) {
+      clocks.cluster.run(10);
+      clocks.cluster.now.paused = paused as Micros;
+      clocks.propose("rare");
+    }
+    expect(clocks.entries.map(([kind]) => kind)).toEqual(["noop", "command", "command", "command"]);
   });
 
   test("R98: does not jump at a membership change", () => {

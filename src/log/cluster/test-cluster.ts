@@ -103,7 +103,7 @@ export class TestCluster {
   readonly options: ClusterOptions;
   readonly members: Members;
   readonly agents: TestAgent[] = [];
-  readonly now: { monotonic: Micros; wall: Micros; slack?: Micros; resumedAt?: Micros } = {
+  readonly now: { monotonic: Micros; wall: Micros; slack?: Micros; paused?: Micros } = {
     monotonic: 1_000_000 as Micros,
     wall: 5_000_000 as Micros,
   };
