@@ -93,6 +93,11 @@ export class KeepAlive {
     return this.remainingMs === 0;
   }
 
+  /** Its time is over, but a renewal may still save it. Unlike `isOver`, this does not end it. */
+  get isUnconfirmed(): boolean {
+    return this.#endedBecause === undefined && this.#certainUntilMs <= this.#clock.passedMs();
+  }
+
   /** Aborts with `LEASE_LOST` when it is over. */
   get signal(): AbortSignal {
     const { isOver } = this;

@@ -177,3 +177,38 @@ test("while another session starts the agents, the model is not told to stop the
   const locked = notDone("DATA_LOCKED", "They are running.", "Stop them.");
   expect(await answerTo(locked)).toMatch(/Repeat the call. If that fails too, tell the user: Stop them.$/);
 });
+
+/** A session with one area, in fake time. Reading `remainingMs` while it is unconfirmed would end it. */
+async function holdingAnArea(idleMs: number) {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const lease = {
+    areas: ["src"],
+    isUnconfirmed: false,
+    get remainingMs() {
+      return this.isUnconfirmed ? 0 : 1;
+    },
+  };
+  const areas = { list: async () => [], tryAcquire: async () => ({ kind: "held", lease: {} }) };
+  const open = async () => ({ log: { state: { areas } }, [Symbol.asyncDispose]: async () => {} });
+  const runner = new ToolRunner({ open, kind: "agent", waitMs: 3000, idleMs } as unknown as McpOptions);
+  const call = async (act: (session: ToolSession) => unknown = () => {}): Promise<string> => {
+    const acts: Tool["run"] = async (_input, { session }) => (act(session), "Done.");
+    const answer = runner.call({ run: acts } as Tool, {}, undefined, new AbortController().signal);
+    await vi.advanceTimersByTimeAsync(5000);
+    return (await answer).text;
+  };
+  await call((session) => session.areas.set("", lease as never));
+  return { lease, runner, call };
+}
+
+test("after a sleep before or during a call, a session waits a moment for its renewals", async () => {
+  const { lease, call } = await holdingAnArea(60_000);
+  const sleep = (): void => {
+    lease.isUnconfirmed = true;
+    setTimeout(() => (lease.isUnconfirmed = false), 1000);
+  };
+  sleep();
+  expect([await call(), await call(sleep)]).toEqual(["Done.", "Done."]);
+  expect(await call(() => (lease.isUnconfirmed = true))).toMatch(/^You no longer hold src/);
+});

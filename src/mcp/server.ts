@@ -9,6 +9,7 @@ import { QuorateError } from "../core/errors.ts";
 import { processExists } from "../platform/process-exists.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { controllerUnder } from "../platform/signals.ts";
+import { answerTimer } from "../platform/timer.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { LongAnswers } from "./long-answers.ts";
 import { McpServer, serveStdio } from "./sdk.ts";
@@ -67,12 +68,12 @@ export class ToolRunner {
     const unheard = controllerUnder(cancelled);
     const limitMs = this.#options.waitMs + answerMsMax;
     const { text, isError } = await new Promise<Answer>((resolve, reject) => {
-      const timer = setTimeout(() => {
+      const timer = answerTimer(limitMs, () => {
         resolve({ text: unanswered(tool, limitMs), isError: true });
         unheard.abort();
-      }, limitMs);
+      });
       this.#run(tool, input, unheard.signal)
-        .finally(() => clearTimeout(timer))
+        .finally(() => timer.clear())
         .then(resolve, reject);
     });
     // We or the agent may have stood still while the call waited.
@@ -117,6 +118,7 @@ export class ToolRunner {
     } catch (error) {
       return { text: await this.#explain(error, tool), isError: true };
     } finally {
+      await this.#opened?.awaitRenewals();
       this.#runningCount -= 1;
       this.#activeAtMs = performance.now();
     }
@@ -155,6 +157,7 @@ export class ToolRunner {
       if (this.#session === opening) this.#session = undefined;
       throw error;
     });
+    await session.awaitRenewals();
     if (!session.isOver) return (this.#opened = session);
     if (this.#session === opening) await this.close();
     return this.#open();

@@ -6,7 +6,7 @@
 import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/leases/area-face.ts";
-import type { Lease } from "../faces/leases/held-lease.ts";
+import type { HeldLease, Lease } from "../faces/leases/held-lease.ts";
 import type { HeldTask, Task } from "../faces/queues/held-task.ts";
 import type { Faces, BuiltInState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
@@ -19,6 +19,10 @@ export type Open = (name: string) => Promise<{ readonly log: Log<BuiltInState> }
 
 /** If the server is killed, what it held is free after this time. */
 export const ttlMs = 10_000;
+
+/** How long we wait for late renewals. It covers an election, or a start of the agents. */
+const renewalMsMax = 4000;
+const renewalCheckMs = 50;
 
 /** An action that the model runs behind a gate. */
 export interface OpenGate {
@@ -114,6 +118,19 @@ export class ToolSession {
       ...[...this.tasks.keys()].map((id) => `task ${id}`),
       ...[...this.gates.keys()].map((name) => `the action ${name}`),
     ];
+  }
+
+  /** Call this before `isOver` and `takeLost`: after a sleep or an outage, they end all that is not renewed yet. */
+  async awaitRenewals(): Promise<void> {
+    const tasks = [...this.tasks.values()].map(({ task }) => task);
+    const held = [this.#held.lease, ...this.areas.values(), ...this.locks.values(), ...tasks] as HeldLease[];
+    for (
+      let leftMs = renewalMsMax;
+      leftMs > 0 && held.some((one) => one.isUnconfirmed);
+      leftMs -= renewalCheckMs
+    )
+      // oxlint-disable-next-line no-await-in-loop -- it polls
+      await new Promise((resolve) => setTimeout(resolve, renewalCheckMs));
   }
 
   /** Drops what could not be renewed, and returns it in words. */

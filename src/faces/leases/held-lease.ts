@@ -84,6 +84,10 @@ export class HeldLease implements Lease {
     return this.#keepAlive.isOver;
   }
 
+  get isUnconfirmed(): boolean {
+    return this.#keepAlive.isUnconfirmed;
+  }
+
   get signal(): AbortSignal {
     return this.#keepAlive.signal;
   }

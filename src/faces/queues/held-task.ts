@@ -118,6 +118,10 @@ export class HeldTask<V extends Json> implements Task<V> {
     return this.#ending !== undefined;
   }
 
+  get isUnconfirmed(): boolean {
+    return this.#keepAlive.isUnconfirmed;
+  }
+
   get signal(): AbortSignal {
     return this.#keepAlive.signal;
   }
