@@ -212,3 +212,14 @@ test("after a sleep before or during a call, a session waits a moment for its re
   expect([await call(), await call(sleep)]).toEqual(["Done.", "Done."]);
   expect(await call(() => (lease.isUnconfirmed = true))).toMatch(/^You no longer hold src/);
 });
+
+test("a sleep does not count as idle time", async () => {
+  const { runner, call } = await holdingAnArea(60_000);
+  const check = async (times: number, everyMs: number): Promise<string> => {
+    for (let left = times; left > 0; left--)
+      await vi.advanceTimersByTimeAsync(everyMs).then(async () => runner.check());
+    return call();
+  };
+  expect(await check(2, 3_600_000)).toBe("Done.");
+  expect(await check(60, 1000)).toMatch(/^You no longer hold src/);
+});

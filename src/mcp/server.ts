@@ -34,6 +34,8 @@ const instructions =
 
 /** How often we check that the host, the model and the agent are still there. */
 const checkMs = 1000;
+/** After a longer time between two checks, the machine has slept, and the model was not idle. */
+const sleepMsMin = 10_000;
 /** How long a call may take beyond its wait. */
 const answerMsMax = 5000;
 
@@ -55,6 +57,7 @@ export class ToolRunner {
   #runningCount = 0;
   /** When the last call ended, or the last hook that we know of ran. */
   #activeAtMs = 0;
+  #checkedAtMs = performance.now();
   /** What the model has lost and has not been told about yet. */
   #lost: string[] = [];
 
@@ -88,6 +91,10 @@ export class ToolRunner {
 
   /** Restarts a dead agent while a call runs, and closes an idle session. */
   async check(): Promise<void> {
+    const nowMs = performance.now();
+    const gapMs = nowMs - this.#checkedAtMs;
+    this.#checkedAtMs = nowMs;
+    if (gapMs > sleepMsMin) this.#activeAtMs = Math.min(nowMs, this.#activeAtMs + gapMs);
     const session = await this.#session?.catch(() => undefined);
     if (session === undefined) return;
     // Don't wait for the call to fail: by then a receipt is lost, and leases have expired.
