@@ -250,11 +250,14 @@ class Lease:
         self._thread.join()
 
     def _keep(self) -> None:
-        while not self._ended.wait(self._ttl / 3) and not self.lost:
+        """Goes on once the time is over, since the block may still work. After a sleep, the agents still have the claim."""
+        while not self._ended.wait(self._ttl / 3) and self._until:
             asked = _now()
             try:
-                isSame = self._renew().get("token", self.token) == self.token
-                self._until = asked + self._ttl * 0.9 if isSame else 0
+                if self._renew().get("token", self.token) != self.token:
+                    self._until = 0
+                elif asked <= self._until:
+                    self._until = asked + self._ttl * 0.9
             except QuorateError as error:
                 if error.code in ("CONFLICT", "LEASE_LOST"):
                     self._until = 0

@@ -147,6 +147,16 @@ test("a lock is lost once its block has ended, and an eviction shows at that end
   expect(await outputOf(program)).toBe("True\nLEASE_LOST");
 });
 
+test("a lease whose time is over counts as lost, but is renewed until the agents say that it is", async () => {
+  const program = python(
+    "tokens = [7, 7, 8]",
+    "lease = Lease(7, 0.03, 0, lambda: {'token': tokens.pop(0)})",
+    "lease._thread.join()",
+    "print(tokens, lease.lost)",
+  );
+  expect(await outputOf(program)).toBe("[] True");
+});
+
 test("a task that fails is tried again", async () => {
   const work = python(
     "q.add('mail/letters', 'ann')",
