@@ -195,10 +195,11 @@ export class KeepAlive {
     const isLate = this.#certainUntilMs <= askedAtMs;
     const timeoutMs = isLate ? ordinaryCall.timeoutMs : Math.max(1, this.#certainUntilMs - askedAtMs);
     const { signal } = (this.#ending ??= new AbortController());
+    const call: CheckedCall = { timeoutMs, signal, requestId: "", overtakes: true };
     // An outage may last for ever. Renewals must neither pile up then, nor keep the process alive.
-    const inOutage = isLate && this.#hasRenewalFailed && ({ isInBackground: true } as const);
+    const isOutage = isLate && this.#hasRenewalFailed;
     try {
-      const isHeld = await renew({ timeoutMs, signal, requestId: "", overtakes: true, ...inOutage });
+      const isHeld = await renew(isOutage ? { ...call, isInBackground: true } : call);
       if (this.#endedBecause !== undefined || (!this.#mayRenewLate && this.isOver)) return;
       if (isHeld) this.#renewed(askedAtMs);
       else this.end("is no longer held by this client");

@@ -124,13 +124,11 @@ export class ToolSession {
   async awaitRenewals(): Promise<void> {
     const tasks = [...this.tasks.values()].map(({ task }) => task);
     const held = [this.#held.lease, ...this.areas.values(), ...this.locks.values(), ...tasks] as HeldLease[];
-    for (
-      let leftMs = renewalMsMax;
-      leftMs > 0 && held.some((one) => one.isUnconfirmed);
-      leftMs -= renewalCheckMs
-    )
+    for (let waitedMs = 0; waitedMs < renewalMsMax; waitedMs += renewalCheckMs) {
+      if (!held.some((one) => one.isUnconfirmed)) return;
       // oxlint-disable-next-line no-await-in-loop -- it polls
       await new Promise((resolve) => setTimeout(resolve, renewalCheckMs));
+    }
   }
 
   /** Drops what could not be renewed, and returns it in words. */
