@@ -122,8 +122,8 @@ export class ToolSession {
 
   /** Call this before `isOver` and `takeLost`: after a sleep or an outage, they end all that is not renewed yet. */
   async awaitRenewals(): Promise<void> {
-    const tasks = [...this.tasks.values()].map(({ task }) => task);
-    const held = [this.#held.lease, ...this.areas.values(), ...this.locks.values(), ...tasks] as HeldLease[];
+    const leases = [this.#held.lease, ...this.areas.values(), ...this.locks.values()] as HeldLease[];
+    const held = [...leases, ...Array.from(this.tasks.values(), ({ task }) => task as HeldTask<Json>)];
     for (let waitedMs = 0; waitedMs < renewalMsMax; waitedMs += renewalCheckMs) {
       if (!held.some((one) => one.isUnconfirmed)) return;
       // oxlint-disable-next-line no-await-in-loop -- it polls
