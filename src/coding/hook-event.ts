@@ -11,6 +11,8 @@ export interface HookEvent {
   readonly tool_name?: string | undefined;
   readonly tool_use_id?: string | undefined;
   readonly tool_input?: unknown;
+  /** Why a session starts. */
+  readonly source?: string | undefined;
   /** Why a session ends. */
   readonly reason?: string | undefined;
 }
@@ -22,6 +24,7 @@ export const hookEvent: v.GenericSchema<HookEvent> = v.looseObject({
   tool_name: v.optional(v.string()),
   tool_use_id: v.optional(v.string()),
   tool_input: v.optional(v.unknown()),
+  source: v.optional(v.string()),
   reason: v.optional(v.string()),
 });
 

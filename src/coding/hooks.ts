@@ -21,7 +21,7 @@ import {
   surplusEdits,
 } from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
-import { takeName } from "./session-name.ts";
+import { serverTokens, takeName } from "./session-name.ts";
 import { Worktree } from "./worktree.ts";
 import { shellTools } from "./tool-names.ts";
 
@@ -32,6 +32,8 @@ const filesMax = 100;
 const filesShownMax = 10;
 /** Maximum number of worktrees, and of sessions, that we remember. */
 const rememberedMax = 100;
+const serverEnded =
+  "Quorate's tools were restarted or idle. Any area, lock or task that you took before that has ended, and others may have it now. Call who before you go on.";
 
 export interface HookCall {
   readonly event: HookEvent;
@@ -48,13 +50,16 @@ export class Hooks {
   readonly #watches = new Map<string, ChangeWatch>();
   /** Where each session works, by its id. */
   readonly #trees = new Map<string, Worktree>();
+  /** The token of each session's MCP server at its last hook, by id and process. */
+  readonly #servers = new Map<string, number | undefined>();
 
   async answer(call: HookCall): Promise<object> {
     const { event, kind, pid } = call;
+    let holders: readonly AreaHolder[] = [];
     const { name, held: token } = await takeName(
       { kind, id: event.session_id, side: "hooks", pid },
       {
-        list: async () => call.areasAs(kind).face.list(),
+        list: async () => (holders = await call.areasAs(kind).face.list()),
         take: async (key, area, intent) => {
           const answer = await reserveArea(call.areasAs(key).face, area, {
             intent,
@@ -66,7 +71,9 @@ export class Hooks {
         },
       },
     );
-    const session = new HookSession(name, call, this.#watchOf(event), this.#watches);
+    const watch = this.#watchOf(event);
+    const session = new HookSession(name, call, watch, this.#watches);
+    if (this.#hasLostServer(call, serverTokens(holders, name))) watch.tell(serverEnded, name);
     switch (event.hook_event_name) {
       case "PreToolUse":
         return session.beforeTool();
@@ -79,9 +86,20 @@ export class Hooks {
         if (pid !== undefined && ["clear", "resume"].includes(event.reason ?? ""))
           return session.betweenTurns();
         return session.end(token);
+      case "UserPromptSubmit":
+        await session.betweenTurns();
+        return notesFor(event, watch.takeNotes(name));
       default:
         return session.betweenTurns();
     }
+  }
+
+  /** A new server can't tell the model what the last one held, and an idle one only at its next call. */
+  #hasLostServer({ event, pid }: HookCall, tokens: readonly number[]): boolean {
+    const key = `${event.session_id} ${pid}`;
+    const last = this.#servers.get(key);
+    remember(this.#servers, key, tokens[0]);
+    return last === undefined ? event.source === "resume" : !tokens.includes(last);
   }
 
   #watchOf({ session_id: id, cwd }: HookEvent): ChangeWatch {

@@ -208,6 +208,14 @@ test("a session's hooks and its server are one holder, also after /clear", slow,
     _meta: { sessionId: "thread" },
   });
   expect(JSON.stringify(content)).toContain("You are codex-2.");
+
+  // The model hears once that its server has ended, and with it all that its tools took.
+  const thread = session("thread", { settings: ".codex/hooks.json" });
+  expect(await thread.send("SessionStart", { source: "compact" })).toBe("");
+  await codex.client.close();
+  await vi.waitFor(async () => expect(await thread.send("UserPromptSubmit")).toContain("has ended"), 30_000);
+  expect(await thread.shell(() => {})).toBe("");
+  expect(await thread.send("SessionStart", { source: "resume" })).toContain("has ended");
 });
 
 test("setup asks first, keeps other settings, and --remove undoes it", slow, async () => {
