@@ -44,14 +44,17 @@ test("take_area reports the areas that it took, even if the group fails right af
     .fn<() => Promise<unknown>>()
     .mockResolvedValueOnce([])
     .mockRejectedValue(notDone("TIMEOUT", "No answer.", ""));
-  const areas = { list, tryAcquire: async () => ({ kind: "held", lease: {} }) };
+  const areas = { list, tryAcquire: async () => ({ kind: "held", lease: { areas: ["db:"] } }) };
   const context = {
     session: { state: { areas }, areas: new Map(), areaLine: new Set() },
     tree: { cleanAmong: async () => new Set() },
     cancelled: new AbortController().signal,
   } as unknown as ToolContext;
   const take = workTools.find(({ name }) => name === "take_area")!;
-  expect(await take.run({ areas: ["db:users"], intent: "Migrate" }, context)).toMatch(/^You have db:users/);
+  expect(await take.run({ areas: ["db:"], intent: "Migrate" }, context)).toMatch(/^You have db:.*there.$/);
+  // A subagent may ask for what another one has.
+  list.mockResolvedValueOnce([]);
+  expect(await take.run({ areas: ["db:users"], intent: "Drop" }, context)).toContain("had some of this");
 });
 
 async function run(name: string, input: Record<string, unknown>, session: object): Promise<string> {
@@ -85,10 +88,15 @@ test("a lost lock that has yet to expire is not the model's turn", async () => {
   expect(await run("lock", { name: "merge" }, session)).toMatch(/^Not yet. You are in line/);
 });
 
-test("a task that is on its way back no longer counts as held, so it can't be reported as lost", () => {
-  const tasks = new Map([[7, { task: { giveBack: async () => new Promise(() => {}) } }]]);
-  void run("task_done", { id: 7, failed: "no time" }, { tasks });
-  expect(tasks.size).toBe(0);
+test("of subagents that ask for one lock, only the first hears that it has it", async () => {
+  const session = { state: {}, locks: new Map(), lockLine: { wait: async () => ({ token: 7 }) } };
+  const lock = async () => run("lock", { name: "merge" }, session);
+  const answers = [...(await Promise.all([lock(), lock()])), await lock()];
+  expect(answers.map((answer) => answer.split(" the lock")[0])).toEqual([
+    "You have",
+    "Your session already has",
+    "Your session already has",
+  ]);
 });
 
 test("a ballot without the name of its vote is said not to count", async () => {

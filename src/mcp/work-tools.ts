@@ -22,6 +22,8 @@ const linesMax = 60;
 const gitCheckMs = 2000;
 /** The model never gets this answer, so it must not be left with what the call took. */
 const wasCancelled = "Cancelled.";
+const hadBefore =
+  "Your session had some of this already. If another of its agents took it, don't edit there and don't leave it.";
 
 const areas = v.pipe(
   v.array(text("A file or folder from the project's root, or a name like db:migrations", 1024)),
@@ -100,16 +102,18 @@ export const workTools: readonly Tool[] = [
           : tried.kind === "held" && tried.lease;
       if (lease) {
         if (context.cancelled.aborted) return lease.release().then(() => wasCancelled);
+        const had = [...session.areas.values()].flatMap((own) => own.areas);
         const repeated = session.areas.get(key);
         session.areas.set(key, lease);
         // Calls that wait together get the same lease.
         if (repeated !== lease) await repeated?.release();
         // The areas are taken, so the call must not fail with "Nothing was done".
         const holders = await face.list().catch(() => []);
-        const elsewhere = firstOf(inOtherWorktrees(holders, session.name, wanted));
-        return [`You have ${wanted.join(", ")}. Call leave_area when you are done there.`, ...elsewhere].join(
-          "\n",
-        );
+        return [
+          `You have ${wanted.join(", ")}. Call leave_area when you are done there.`,
+          ...(shared !== true && anyOverlap(had, wanted) ? [hadBefore] : []),
+          ...firstOf(inOtherWorktrees(holders, session.name, wanted)),
+        ].join("\n");
       }
       const next =
         tried === undefined
@@ -121,7 +125,7 @@ export const workTools: readonly Tool[] = [
   }),
   tool({
     name: "leave_area",
-    does: "Frees areas that you took, with those taken in the same call. Without areas: all.",
+    does: "Frees areas that you took, with those taken in the same call. Without areas: all, also those of subagents.",
     input: { areas: v.optional(areas) },
     run: async ({ areas: given = [] }, { session, tree }) => {
       const meant = given.length === 0 ? undefined : areasIn(tree, given);
@@ -177,8 +181,6 @@ export const workTools: readonly Tool[] = [
           `Task ${id} is not yours.`,
           `Yours: ${[...session.tasks.keys()].join(", ") || "none; call next_task"}.`,
         );
-      // `giveBack` aborts the task's signal at once, so a call beside this one would report the task as lost.
-      if (failed !== undefined) session.tasks.delete(id);
       const isDone =
         failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
@@ -227,6 +229,9 @@ export const workTools: readonly Tool[] = [
         const who = others.length > 0 ? `: ${oneLine(others.join(", "))} has ${name}` : "";
         return `Not yet${who}. You are in line: call lock again within a minute, or unlock to give up.`;
       }
+      // Subagents share this server, and Claude Code does not say which of them calls.
+      if (session.locks.has(name))
+        return `Your session already has the lock ${name}, with the fencing token ${lease.token}. If another of its agents took it, don't go on and don't unlock: call lock again later.`;
       session.locks.set(name, lease);
       return `You have the lock ${name}, with the fencing token ${lease.token}. Call unlock when you are done.`;
     },
