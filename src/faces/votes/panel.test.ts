@@ -88,7 +88,7 @@ describe("a panel", () => {
       wrong: async () => ({ choice: "maybe" }),
       fine: says("merge"),
     };
-    const outcome = await createPanel({ choices, voters, voterTimeoutMs: 20 }).ask("Merge 17?");
+    const outcome = await createPanel({ choices, voters, quorum: 1, voterTimeoutMs: 20 }).ask("Merge 17?");
     expect(outcome).toMatchObject({ choice: "merge", cast: 1, abstained: 4 });
     expect(outcome.reasons).toEqual({
       late: "no answer in time",
@@ -208,6 +208,17 @@ describe("a panel", () => {
     });
     expect(await vote(spare, { weights: { a: 2 }, quorum: 4 })).toMatchObject({ why: "quorum" });
   });
+
+  it.each(["majority", "unanimity"] as const)(
+    "under %s, lets no voter decide alone because the others fail",
+    async (rule) => {
+      const fails: Voter = async () => Promise.reject(new Error("the server is down"));
+      const vote = async (b: Voter) =>
+        createPanel({ choices, voters: { a: says("merge"), b, c: fails }, rule }).ask("?");
+      expect(await vote(fails)).toMatchObject({ kind: "undecided", why: "quorum" });
+      expect(await vote(says("merge"))).toMatchObject({ choice: "merge" });
+    },
+  );
 
   it("counts weights", async () => {
     const voters = { a: says("reject"), b: says("merge"), c: says("merge") };

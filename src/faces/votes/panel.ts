@@ -41,7 +41,7 @@ export interface PanelOptions {
   readonly weights?: Readonly<Record<string, number>> | undefined;
   /** Default: more than half of what was cast. */
   readonly rule?: Rule | undefined;
-  /** How much weight must choose, or say that it abstains. Default: more than half, and voters that fail count too. */
+  /** How much weight must choose, or say that it abstains. Voters that fail don't count. Default: more than half. */
   readonly quorum?: number | undefined;
   /** Default 60,000. A stall of this process, as in `execSync`, counts as 500 at most. */
   readonly voterTimeoutMs?: number | undefined;
@@ -107,8 +107,7 @@ export function createPanel(options: PanelOptions): Panel {
   for (const [name, voter] of all)
     if (typeof voter !== "function")
       throw badOption(`The voter ${name} is ${shown(voter)}.`, "Give a function.");
-  const hasOwnQuorum = quorum === checked.quorum;
-  const parts = { question, electorate, voters: voters as Map<string, Voter>, voterTimeoutMs, hasOwnQuorum };
+  const parts = { question, electorate, voters: voters as Map<string, Voter>, voterTimeoutMs };
   return {
     ask: async (text, call) => {
       const poll = new Poll({ ...parts, text, ...checkAsk(call) });
@@ -126,8 +125,6 @@ interface PollParts {
   readonly electorate: Electorate;
   readonly voters: ReadonlyMap<string, Voter>;
   readonly voterTimeoutMs: number;
-  /** The caller set the quorum. */
-  readonly hasOwnQuorum: boolean;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -163,7 +160,7 @@ class Poll {
 
   /** Asks as few voters at a time as can decide the vote if they agree. */
   async run(): Promise<void> {
-    const { question, electorate, voters, voterTimeoutMs, hasOwnQuorum } = this.#parts;
+    const { question, electorate, voters, voterTimeoutMs } = this.#parts;
     const total = totalOf(electorate.weights);
     while (this.#electorate.quorum <= total && !isDecided(question, this.#electorate, this.#ballots)) {
       const waiting = [...voters].filter(([name]) => !this.#ballots.has(name));
@@ -172,8 +169,8 @@ class Poll {
         next.map(async ([name, voter]) => this.#ask(name, voter, voterTimeoutMs)),
       );
       for (const [at, [name]] of next.entries()) this.#ballots.set(name, ballots[at]!);
-      // A failure counts as an abstention, so it raises the caller's quorum by its own weight.
-      const failed = hasOwnQuorum ? [...this.#reasons.keys()] : [];
+      // A failure counts as an abstention, so it raises the quorum by its own weight.
+      const failed = [...this.#reasons.keys()];
       const quorum = failed.reduce((sum, name) => sum + electorate.weights.get(name)!, electorate.quorum);
       this.#electorate = { ...electorate, quorum };
     }
