@@ -43,6 +43,28 @@ test("other arguments are refused, also if `bind` is asynchronous", async () => 
   await expect(pay.execute(999)).rejects.toThrow("other arguments, and that call may have taken effect");
 });
 
+test("if `bind` finds none of its fields, all arguments count", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  type Input = { readonly amount: number; readonly cents?: number };
+  const bound = (key: string, bind: (input: Input) => unknown) =>
+    once(
+      { execute: async ({ amount }: Input) => amount },
+      { key: () => key, bind, gates: group.state.gates },
+    );
+  for (const pay of [
+    bound("value", ({ cents }) => cents),
+    bound("object", ({ cents }) => ({ cents })),
+    bound("list", ({ cents }) => [cents]),
+  ]) {
+    expect([await pay.execute({ amount: 900 }), await pay.execute({ amount: 900 })]).toEqual([900, 900]);
+    await expect(pay.execute({ amount: 5 })).rejects.toThrow("other arguments");
+  }
+  for (const [at, picked] of [null, {}, { order: 1, coupon: undefined }].entries()) {
+    const pay = bound(`fixed ${at}`, () => picked);
+    expect([await pay.execute({ amount: 900 }), await pay.execute({ amount: 5 })]).toEqual([900, 900]);
+  }
+});
+
 test("a LangChain tool that also has a method `execute` runs once, by either method", async () => {
   await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
   let runs = 0;

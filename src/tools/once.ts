@@ -11,7 +11,7 @@ import { adviceFor, guarded, NotRun } from "./adapters.ts";
 export interface OnceOptions<Input> {
   /** Names the action, like `refund:1017`. Take it from your data: the id of a tool call changes when a model tries again. */
   readonly key: (input: Input) => string;
-  /** The arguments that count. A call with the same key and other such arguments is refused. Default: all. */
+  /** The arguments that count. A call with the same key and other such arguments is refused. Default, and if it finds none: all. */
   readonly bind?: ((input: Input) => unknown) | undefined;
   /**
    * Asks the service what became of a run that did not finish: `{ ran: result }`, or `"notRun"` only if it certainly never will. Without
@@ -59,7 +59,8 @@ async function runOnce<Input>(
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
   const name = key(input);
-  const args = argumentsOf(name, bind === undefined ? input : await bind(input));
+  const bound = await bind?.(input);
+  const args = argumentsOf(name, isMissing(bound) ? input : bound);
   let result: unknown;
   let hasRun = false;
   const run = async (): Promise<Json> => {
@@ -105,6 +106,12 @@ function inDoubt(name: string, options?: ErrorOptions): NotRun {
     `Not run: ${name} was begun before, and may have taken effect. Don't try again; ask the user to check.`,
     options,
   );
+}
+
+/** What `bind` returns for fields that don't exist. Approvers would see nothing, and all calls would count as the same. */
+function isMissing(bound: unknown): boolean {
+  const values = typeof bound === "object" && bound !== null ? Object.values(bound) : [bound];
+  return values.length > 0 && values.every((value) => value === undefined);
 }
 
 /** JSON makes `{}` of every set and `null` of NaN: approvers would not see them, and different calls would count as the same. */
