@@ -32,3 +32,11 @@ test.each([",right,ann\n0,x,y\n", '"","right","ann"\n"1","x","y"\n', ",Unnamed: 
     await expect(readPastVotes(file)).rejects.toThrow("a cell without a name above it: z");
   },
 );
+
+test("whole numbers are the same answers in a column that pandas wrote as floats", async () => {
+  const file = join(temporaryFolder(), "past");
+  writeFileSync(file, "right,ann,bob,cyd,dan\n10,10.0,-1.0,1.10,v1.0\n");
+  expect(await readPastVotes(file)).toEqual([
+    { right: "10", said: { ann: "10", bob: "-1", cyd: "1.10", dan: "v1.0" } },
+  ]);
+});

@@ -53,5 +53,7 @@ function pastVote(row: Row, line: number): PastVote {
 }
 
 function textIn(value: unknown): string {
-  return typeof value === "string" ? value.trim() : JSON.stringify(value ?? "").replace(/^""$/, "");
+  if (typeof value !== "string") return JSON.stringify(value ?? "").replace(/^""$/, "");
+  // pandas writes 1 as 1.0 in every column that has an empty cell.
+  return value.trim().replace(/^(-?\d+)\.0$/, "$1");
 }
