@@ -220,6 +220,7 @@ const systemReasons: Readonly<Record<string, string>> = {
   EHOSTUNREACH: "no way leads there",
   ENETUNREACH: "no way leads there",
   ETIMEDOUT: "nothing came back",
+  EPIPE: "it hung up, as it does while it stops or has too many clients",
   ENOTFOUND: "there is no such name",
   EAI_AGAIN: "names can't be looked up now",
 };
