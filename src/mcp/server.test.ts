@@ -12,14 +12,14 @@ test("a call that found no agent says to repeat it, once the agent runs again", 
     .mockRejectedValueOnce(notDone("CANNOT_CONNECT", "No agent runs.", "Start one."))
     .mockResolvedValueOnce({ [Symbol.asyncDispose]: async () => {} } as unknown as Awaited<ReturnType<Open>>);
   const caller = new ToolRunner({ open, kind: "agent", idleMs: 1, waitMs: 1 } as unknown as McpOptions);
-  const answer = await caller.call({} as Tool, {}, undefined, new AbortController().signal);
+  const answer = await caller.call({} as Tool, {}, new AbortController().signal);
   expect(answer).toEqual({ text: "Quorate had stopped, and runs again. Repeat the call.", isError: true });
 });
 
 async function answerTo(error: Error, tool = {} as Tool): Promise<string> {
   const open = vi.fn<Open>().mockRejectedValue(error);
   const caller = new ToolRunner({ open, kind: "agent", idleMs: 1, waitMs: 1 } as unknown as McpOptions);
-  return (await caller.call(tool, {}, undefined, new AbortController().signal)).text;
+  return (await caller.call(tool, {}, new AbortController().signal)).text;
 }
 
 test("if an agent can't start, the model hears what the user can do", async () => {
@@ -158,7 +158,7 @@ test("a call that hangs is answered five seconds after its wait, and takes nothi
   const open = async () => ({ log: { state: { areas } } });
   const caller = new ToolRunner({ open, kind: "agent", waitMs: 3000 } as unknown as McpOptions);
   const hangs = vi.fn<Tool["run"]>(async () => new Promise(() => {}));
-  const answer = caller.call({ run: hangs } as unknown as Tool, {}, undefined, new AbortController().signal);
+  const answer = caller.call({ run: hangs } as unknown as Tool, {}, new AbortController().signal);
   vi.advanceTimersByTime(8000);
   await new Promise((resolve) => process.nextTick(resolve));
   expect((await answer).text).toMatch(/^Quorate has not answered within 8 s. It is unknown whether/);
@@ -177,7 +177,7 @@ test("an answer names what was lost while its call waited", async () => {
     session.tasks.set(7, { task: { isOver: true, isEnding: true } } as never);
     return "You have the lock.";
   };
-  const { text } = await caller.call({ run: waits } as Tool, {}, undefined, new AbortController().signal);
+  const { text } = await caller.call({ run: waits } as Tool, {}, new AbortController().signal);
   expect(text).toMatch(/^You no longer hold src: .*\nYou have the lock.$/);
 });
 
@@ -202,7 +202,7 @@ async function holdingAnArea(idleMs: number) {
   const runner = new ToolRunner({ open, kind: "agent", waitMs: 3000, idleMs } as unknown as McpOptions);
   const call = async (act: (session: ToolSession) => unknown = () => {}): Promise<string> => {
     const acts: Tool["run"] = async (_input, { session }) => (act(session), "Done.");
-    const answer = runner.call({ run: acts } as Tool, {}, undefined, new AbortController().signal);
+    const answer = runner.call({ run: acts } as Tool, {}, new AbortController().signal);
     await vi.advanceTimersByTimeAsync(5000);
     return (await answer).text;
   };

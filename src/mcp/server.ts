@@ -10,6 +10,7 @@ import { processExists } from "../platform/process-exists.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { controllerUnder } from "../platform/signals.ts";
 import { answerTimer } from "../platform/timer.ts";
+import { capabilities, Chats } from "./chats.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { LongAnswers } from "./long-answers.ts";
 import { McpServer, serveStdio } from "./sdk.ts";
@@ -61,13 +62,14 @@ export class ToolRunner {
   /** What the model has lost and has not been told about yet. */
   #lost: string[] = [];
 
-  constructor(options: McpOptions) {
+  /** `id`: the session id, if the host sends one with its calls. */
+  constructor(options: McpOptions, id?: string) {
     this.#options = options;
+    this.#id = id;
   }
 
   /** Answers in time, whatever the agent does. A call that takes longer goes on as a cancelled one. */
-  async call(tool: Tool, input: Input, sessionId: unknown, cancelled: AbortSignal): Promise<Answer> {
-    if (typeof sessionId === "string") this.#id ??= sessionId;
+  async call(tool: Tool, input: Input, cancelled: AbortSignal): Promise<Answer> {
     const unheard = controllerUnder(cancelled);
     const limitMs = this.#options.waitMs + answerMsMax;
     const { text, isError } = await new Promise<Answer>((resolve, reject) => {
@@ -216,11 +218,15 @@ function schemaOf({ input }: Tool) {
 
 /** Resolves once the host is gone or `signal` aborts, and everything is released. */
 export async function serveMcp(options: McpOptions): Promise<void> {
-  const runner = new ToolRunner(options);
+  const chats = new Chats((id) => new ToolRunner(options, id));
   const answers = new LongAnswers();
   const tools = [...workTools, ...gateTools, ...(options.hasVotes ? voteTools : [])];
   const handle = serveStdio(() => {
-    const server = new McpServer({ name: "quorate", version: programVersion }, { instructions });
+    const server = new McpServer(
+      { name: "quorate", version: programVersion },
+      { instructions, capabilities },
+    );
+    chats.follow(server);
     for (const tool of tools) {
       const config = {
         description: tool.does,
@@ -228,18 +234,18 @@ export async function serveMcp(options: McpOptions): Promise<void> {
         annotations: tool.changesNothing ? { readOnlyHint: true } : { destructiveHint: false },
       };
       server.registerTool(tool.name, config, async (input, { mcpReq }) => {
-        const sessionId = mcpReq["_meta"]?.["sessionId"];
-        const { text, isError } = await runner.call(tool, input, sessionId, mcpReq.signal);
+        const { text, isError } = await chats.runnerFor(mcpReq["_meta"]).call(tool, input, mcpReq.signal);
         return { content: [{ type: "text", text: answers.fit(wellFormed(text)) }], isError };
       });
     }
     return server;
   });
-  const checks = setTimeout(() => void runner.check().then(() => checks.refresh()), checkMs).unref();
+  const check = async () => Promise.all(chats.all.map(async (runner) => runner.check()));
+  const checks = setTimeout(() => void check().then(() => checks.refresh()), checkMs).unref();
   await hostGone(options.signal);
   clearTimeout(checks);
   await handle.close();
-  await Promise.all([runner.close(), answers.removeFiles()]);
+  await Promise.all([...chats.all.map(async (runner) => runner.close()), answers.removeFiles()]);
 }
 
 function hostGone(signal: AbortSignal): Promise<unknown> {

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import * as v from "valibot";
 import { expect, test, vi } from "vitest";
 
 import { allGone, Running, Workplace } from "./harness.ts";
@@ -202,20 +203,33 @@ test("a session's hooks and its server are one holder, also after /clear", slow,
   await using codex = await host(place.folder, ["--as", "codex"]);
   await session("other", { settings: ".codex/hooks.json" }).send("SessionStart");
   await session("thread", { settings: ".codex/hooks.json" }).send("SessionStart");
-  const { content } = await codex.client.callTool({
-    name: "who",
-    arguments: {},
-    _meta: { sessionId: "thread" },
-  });
-  expect(JSON.stringify(content)).toContain("You are codex-2.");
+  // Codex starts one server for all its chats in a folder. Each chat and each subagent has a connection lease.
+  const tell = async (what: string, leaseId: string) =>
+    codex.client.request({ method: `codex/connection/${what}`, params: { leaseId } }, v.object({}));
+  const call = async (sessionId: string, lease: string, name: string, input = {}) =>
+    JSON.stringify(
+      await codex.client.callTool({
+        name,
+        arguments: input,
+        _meta: { sessionId, "codex/connectionLease": lease },
+      }),
+    );
+  expect(codex.client.getServerCapabilities()?.extensions).toHaveProperty(["codex/connection-lease"]);
+  await tell("open", "chat");
+  expect(await call("thread", "chat", "who")).toContain("You are codex-2.");
+  const users = { areas: ["db:users"], intent: "migrate" };
+  expect(await call("thread", "subagent", "take_area", users)).toContain("You have db:users");
+  await tell("release", "subagent");
+  expect(await call("other", "second chat", "take_area", users)).toMatch(/Not yours.*codex-2 has db:users/);
 
   // The model hears once that its server has ended, and with it all that its tools took.
   const thread = session("thread", { settings: ".codex/hooks.json" });
   expect(await thread.send("SessionStart", { source: "compact" })).toBe("");
-  await codex.client.close();
+  await tell("release", "chat");
   await vi.waitFor(async () => expect(await thread.send("UserPromptSubmit")).toContain("has ended"), 30_000);
   expect(await thread.shell(() => {})).toBe("");
   expect(await thread.send("SessionStart", { source: "resume" })).toContain("has ended");
+  expect(await call("other", "second chat", "take_area", users)).toContain("You have db:users");
 });
 
 test("setup asks first, keeps other settings, and --remove undoes it", slow, async () => {
