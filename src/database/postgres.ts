@@ -5,6 +5,7 @@
  */
 import pg from "pg";
 import { notDone, QuorateError } from "../core/errors.ts";
+import { answerTimer } from "../platform/timer.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 import { type DatabaseUrl, escaped, readKeyFile } from "./url.ts";
 import { leaseMs as usualLeaseMs } from "./writer.ts";
@@ -46,6 +47,8 @@ const ofPoolers = new Set(["26000", "42P05"]);
 const refusedLogin =
   /SASL|SSL|certificate|authentication failed|no such (user|database)|unsupported startup parameter/;
 const answerMsMax = 5000;
+/** Below `answerMsMax`, so that only a stall keeps our timer from firing before the one of node-postgres. */
+const lateMs = 4000;
 const stillMsMax = 2 * usualLeaseMs;
 
 type Parameter = boolean | string | number | readonly number[] | Uint8Array;
@@ -104,7 +107,7 @@ export class Postgres implements Engine {
   }
 
   async head(): Promise<Head | undefined> {
-    const [row] = await this.#query<Record<string, string>>(
+    const [row] = await this.#read<Record<string, string>>(
       `SELECT ${columns}, is_standby, ${hidesRows("quorate_heads")} FROM ${server} LEFT JOIN quorate_heads ON folder = $1`,
       [this.#folder],
     );
@@ -198,7 +201,7 @@ export class Postgres implements Engine {
   async parts(after: readonly PartKey[], count: number): Promise<readonly (readonly Part[])[]> {
     // Bytes come as text. Base64 is a third shorter than the usual hexadecimal, and quicker to decode. The limit comes first, since without
     // statistics Postgres would encode all later rows for each page.
-    const rows = await this.#query<PartRow>(
+    const rows = await this.#read<PartRow>(
       `SELECT key::int, file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text, ${server},
          ${hidesRows("quorate_parts")}
        FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS k (a, b, key) LEFT JOIN LATERAL (
@@ -285,6 +288,19 @@ export class Postgres implements Engine {
     await this.#pool.query(schema).catch((error: pg.DatabaseError) => {
       if (!duplicates.has(error.code ?? "")) throw this.#failure(error);
     });
+  }
+
+  /** After a stall of this process, node-postgres times out before it reads the waiting answer. So we ask once more. */
+  async #read<Row extends object>(text: string, parameters: Parameter[]): Promise<Row[]> {
+    const lateAtMs = performance.now() + lateMs;
+    let hasWaited = false;
+    const timer = answerTimer(lateMs, () => (hasWaited = true));
+    return this.#query<Row>(text, parameters)
+      .finally(() => timer.clear())
+      .catch(async (error: unknown) => {
+        if (hasWaited || performance.now() < lateAtMs) throw error;
+        return this.#query<Row>(text, parameters);
+      });
   }
 
   /** A read returns no rows if the primary lacks the tables. Drops the connection on failure, so that the next one looks the name up again. */

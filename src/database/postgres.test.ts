@@ -1,0 +1,25 @@
+/** Goal: a read does not fail just because this process has stalled. Method: connections fail in simulated time. */
+import pg from "pg";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { openEngine } from "./url.ts";
+
+test.each([
+  ["repeats a read once if it fails after a stall", { waitsMs: 0, stallsMs: 12_000 }, 2],
+  ["does not repeat a read that has waited for its whole timeout", { waitsMs: 5000, stallsMs: 0 }, 1],
+  ["does not repeat a read that fails at once", { waitsMs: 0, stallsMs: 0 }, 1],
+])("Postgres %s", async (_, { waitsMs, stallsMs }, count) => {
+  const engine = await openEngine("postgres://127.0.0.1:26999/unused");
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  let nowMs = 0;
+  using _now = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  using connect = vi.spyOn(pg.Pool.prototype, "connect").mockImplementation(() => {
+    vi.advanceTimersByTime(waitsMs);
+    nowMs += waitsMs + stallsMs;
+    throw new Error("Connection terminated due to connection timeout");
+  });
+  await expect(engine.head()).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
+  await expect(engine.parts([[0, 0]], 1)).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
+  expect(connect).toHaveBeenCalledTimes(2 * count);
+  await engine.close();
+});
