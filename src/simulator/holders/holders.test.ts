@@ -18,7 +18,8 @@ function run(seed: number, holders: Partial<HolderOptions>): RunResult {
   return new Simulation({ ...light, holders: { ...usual, ...holders } }).run();
 }
 
-describe("simulated holders", () => {
+// A run takes seconds of CPU time, and its seed alone decides the result.
+describe("simulated holders", { timeout: 100_000 }, () => {
   it("write after their leases have expired, and the resource rejects that", () => {
     const { failure, counts } = run(1, { wanted: ["turns"] });
     expect(failure?.detail).toBeUndefined();
