@@ -116,7 +116,9 @@ export function isLeaderless(gateway: Gateway, refusal: Refusal | undefined): bo
 
 /** Whether the error is transient: the group is busy or can't be reached. */
 export function isTemporary(error: unknown): boolean {
-  return error instanceof QuorateError && Object.hasOwn(unansweredMessages, error.code);
+  if (!(error instanceof QuorateError)) return false;
+  // A call that times out while no agent answers names that cause instead.
+  return error.code === "CANNOT_CONNECT" || Object.hasOwn(unansweredMessages, error.code);
 }
 
 /**

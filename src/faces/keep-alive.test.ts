@@ -85,6 +85,13 @@ it("S19: goes on after an outage, if the holder has not looked and the group sti
   expect((await outage(() => {})).signal.aborted).toBe(false);
 });
 
+it("S19: goes on if no agent can be reached once its time is over", async () => {
+  const held = await outage(({ renew }) =>
+    renew.mockRejectedValue(notDone("CANNOT_CONNECT", "No agent.", "")),
+  );
+  expect(held.isOver).toBe(false);
+});
+
 it.each<[string, Parameters<typeof outage>[0]]>([
   ["the holder has read the signal", ({ held }) => held.signal],
   ["the holder has read the remaining time", ({ held }) => held.remainingMs],

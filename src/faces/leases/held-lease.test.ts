@@ -110,6 +110,25 @@ it("S19: tryAcquire does not report a lease that expired while the answer was on
   expect(await small.during(100, trying)).toMatchObject({ kind: "busy", holder: "bob" });
 });
 
+it("a holder regains its lease although the network comes back long after it woke", async () => {
+  const { small, ann, lease, sleep } = await heldByAnn();
+  await sleep(10_500);
+  ann.connection.cut();
+  ann.connection.problem = () => notDone("CANNOT_CONNECT", "No agent.", "");
+  const regaining = regain(lease);
+  await small.pass(12_000);
+  ann.connection.mend();
+  expect((await small.during(1000, regaining))?.signal.aborted).toBe(false);
+});
+
+it("a holder stops regaining its lease if no agent can be reached after a minute", async () => {
+  const { small, ann, lease, sleep } = await heldByAnn();
+  await sleep(10_500);
+  ann.connection.cut();
+  ann.connection.problem = () => notDone("CANNOT_CONNECT", "No agent.", "");
+  expect(await small.during(70_000, regain(lease))).toBeUndefined();
+});
+
 it("a holder that gives up regaining its lease in a long outage does not get it afterwards", async () => {
   const { small, ann, bob, lease, sleep } = await heldByAnn();
   await sleep(10_500);

@@ -1,8 +1,9 @@
 /** A lease that this process holds: how it is renewed, released, and regained after a sleep. */
 import { shown } from "../../core/arguments.ts";
+import type { QuorateError } from "../../core/errors.ts";
 import { leaseTopic, type AcquireAnswer, type LeaseNews, type RenewAnswer } from "../../state/index.ts";
 import { isTemporary } from "../call.ts";
-import type { Claim } from "../claim.ts";
+import { type Claim, silenceMsMax } from "../claim.ts";
 import { KeepAlive } from "../keep-alive.ts";
 import { ordinaryCall, type CheckedCall } from "../options.ts";
 
@@ -127,6 +128,7 @@ export class HeldLease implements Lease {
     if (!this.#keepAlive.wasAsleep) return undefined;
     const { client } = this.#claim.table;
     const wanted = { ttlMs: this.#claim.ttlMs, places: this.#places, waitMs: 0 };
+    const goneAtMs = client.clock.nowMs() + silenceMsMax;
     while (client.closedBecause === undefined && signal?.aborted !== true) {
       const askedAtMs = client.clock.passedMs();
       try {
@@ -139,8 +141,9 @@ export class HeldLease implements Lease {
         const lease = new HeldLease(this.#claim, this.#places, grant);
         if (!lease.isOver) return lease;
       } catch (error) {
-        // After a sleep, the network may need a moment too.
+        // After a sleep, the network may need a moment too. But the agents may also be gone for good.
         if (!isTemporary(error)) break;
+        if ((error as QuorateError).code === "CANNOT_CONNECT" && client.clock.nowMs() >= goneAtMs) break;
       }
     }
     // If the caller aborted, it releases the lease itself.
@@ -169,7 +172,7 @@ export class HeldLease implements Lease {
 /**
  * Regains a lease that was lost because this machine slept. Resolves to undefined if another client held it since, or
  * may have, or if it was lost for another reason; otherwise work under the old token may continue. Waits until the
- * group has answered.
+ * group has answered, unless no agent can be reached after a minute.
  */
 export async function regain(lease: Lease, signal?: AbortSignal): Promise<Lease | undefined> {
   return lease instanceof HeldLease ? lease.regain(signal) : undefined;
