@@ -99,7 +99,9 @@ export class Hooks {
     const key = `${event.session_id} ${pid}`;
     const last = this.#servers.get(key);
     remember(this.#servers, key, tokens[0]);
-    return last === undefined ? event.source === "resume" : !tokens.includes(last);
+    if (last !== undefined) return !tokens.includes(last);
+    // Claude Code forks a session to move it to the background, in a new process. A fork within its process keeps the server.
+    return event.source === "resume" || (event.source === "fork" && tokens.length === 0);
   }
 
   #watchOf({ session_id: id, cwd }: HookEvent): ChangeWatch {

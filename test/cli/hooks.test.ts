@@ -195,6 +195,7 @@ test("a session's hooks and its server are one holder, also after /clear", slow,
   expect(await before.edit("a.ts")).toBe("");
   await before.send("SessionEnd", { reason: "clear" });
   const after = session("ann again", { isOwnHost: true });
+  expect(await after.send("SessionStart", { source: "fork" })).toBe("");
   // Longer than `--idle`: hooks are signs of life.
   for (const until = Date.now() + 5000; Date.now() < until; await sleep(200))
     expect(await after.edit("a.ts")).toBe("");
@@ -228,7 +229,8 @@ test("a session's hooks and its server are one holder, also after /clear", slow,
   await tell("release", "chat");
   await vi.waitFor(async () => expect(await thread.send("UserPromptSubmit")).toContain("has ended"), 30_000);
   expect(await thread.shell(() => {})).toBe("");
-  expect(await thread.send("SessionStart", { source: "resume" })).toContain("has ended");
+  for (const source of ["resume", "fork"])
+    expect(await thread.send("SessionStart", { source })).toContain("has ended");
   expect(await call("other", "second chat", "take_area", users)).toContain("You have db:users");
 });
 
