@@ -140,10 +140,6 @@ const outputFiles = [
   ...(await bundled(["cli/commander"], [], { minify: keepingNames })),
   ...(await bundledDeclarations(published.map(nameOf))),
 ];
-const licences = new Map([
-  ["sdk.js", licencesOf("@modelcontextprotocol/server", "zod")],
-  ["commander.js", licencesOf("commander")],
-]);
 const made = new Set(outputFiles.map(({ path }) => path));
 // The page runs as it is written. We only take out comments and white space, for the package's size.
 for (const name of readdirSync("src/page").filter((each) => !each.endsWith(".ts"))) {
@@ -156,8 +152,7 @@ for (const name of readdirSync("src/page").filter((each) => !each.endsWith(".ts"
   );
 }
 // Programs may start during the build. So we replace each file in one step, and remove unused files last.
-for (const { path, text } of outputFiles)
-  replace(path, Buffer.from(text + (licences.get(basename(path)) ?? "")));
+for (const { path, text } of outputFiles) replace(path, Buffer.from(text));
 for (const name of readdirSync("dist", { recursive: true, encoding: "utf8" })) {
   const path = join("dist", name);
   if (/\.(c?js|map|d\.ts|npmignore)$/.test(name) && !made.has(path)) rmSync(path, { force: true });
@@ -175,9 +170,19 @@ function isPackage(id, importer) {
   return importer !== undefined && /^[\w@]/.test(id) && !id.startsWith("@oxc-project/runtime");
 }
 
-/** @param {...string} packages */
-function licencesOf(...packages) {
-  const texts = packages.map((name) => `\n${name}:\n${readFileSync(`node_modules/${name}/LICENSE`, "utf8")}`);
+/** The licence of each package that these modules come from. @param {readonly string[]} modules */
+function licencesOf(modules) {
+  /** @type {Map<string, Set<string>>} */
+  const packages = new Map();
+  for (const id of modules) {
+    const [folder, name = ""] =
+      /^.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(id.replaceAll("\\", "/")) ?? [];
+    if (folder === undefined) continue;
+    const text = readFileSync(join(folder, "LICENSE"), "utf8");
+    packages.set(text, (packages.get(text) ?? new Set()).add(name));
+  }
+  if (packages.size === 0) return "";
+  const texts = Array.from(packages, ([text, names]) => `\n${[...names].join(", ")}:\n${text}`);
   return `/* This file holds code of others.\n${texts.join("")}*/\n`;
 }
 
@@ -223,7 +228,9 @@ async function bundled(names, plugin, options) {
     output: { minify: true, comments: false, topLevelVar: true, ...options },
   });
   return output.flatMap((file) =>
-    file.type === "chunk" ? [{ path: join("dist", file.fileName), text: inLines(file.code) }] : [],
+    file.type === "chunk"
+      ? [{ path: join("dist", file.fileName), text: inLines(file.code) + licencesOf(file.moduleIds) }]
+      : [],
   );
 }
 
