@@ -114,11 +114,14 @@ export function isLeaderless(gateway: Gateway, refusal: Refusal | undefined): bo
   return status !== undefined && status.leader === undefined;
 }
 
-/** Whether the error is transient: the group is busy or can't be reached. */
+/** Whether the error is transient: the group is busy, or has no leader. */
 export function isTemporary(error: unknown): boolean {
-  if (!(error instanceof QuorateError)) return false;
-  // A call that times out while no agent answers names that cause instead.
-  return error.code === "CANNOT_CONNECT" || Object.hasOwn(unansweredMessages, error.code);
+  return error instanceof QuorateError && Object.hasOwn(unansweredMessages, error.code);
+}
+
+/** Whether the call timed out while no agent answered. The agents may be gone for good. */
+export function isUnreachable(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === "CANNOT_CONNECT";
 }
 
 /**

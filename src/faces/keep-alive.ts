@@ -13,7 +13,7 @@ import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { certainUntil } from "../state/index.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
-import { isTemporary } from "./call.ts";
+import { isTemporary, isUnreachable } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checkWhole, ordinaryCall, type CheckedCall } from "./options.ts";
 
@@ -204,7 +204,8 @@ export class KeepAlive {
       if (isHeld) this.#renewed(askedAtMs);
       else this.end("is no longer held by this client");
     } catch (error) {
-      if (error instanceof QuorateError && (error.code === "DENIED" || (isLate && !isTemporary(error))))
+      const mayPass = isTemporary(error) || isUnreachable(error);
+      if (error instanceof QuorateError && (error.code === "DENIED" || (isLate && !mayPass)))
         this.end(`can't be renewed. ${withoutStop(error.message)}`);
       // Retry after any other error.
       this.#hasRenewalFailed = true;

@@ -1,8 +1,7 @@
 /** A lease that this process holds: how it is renewed, released, and regained after a sleep. */
 import { shown } from "../../core/arguments.ts";
-import type { QuorateError } from "../../core/errors.ts";
 import { leaseTopic, type AcquireAnswer, type LeaseNews, type RenewAnswer } from "../../state/index.ts";
-import { isTemporary } from "../call.ts";
+import { isTemporary, isUnreachable } from "../call.ts";
 import { type Claim, silenceMsMax } from "../claim.ts";
 import { KeepAlive } from "../keep-alive.ts";
 import { ordinaryCall, type CheckedCall } from "../options.ts";
@@ -142,8 +141,7 @@ export class HeldLease implements Lease {
         if (!lease.isOver) return lease;
       } catch (error) {
         // After a sleep, the network may need a moment too. But the agents may also be gone for good.
-        if (!isTemporary(error)) break;
-        if ((error as QuorateError).code === "CANNOT_CONNECT" && client.clock.nowMs() >= goneAtMs) break;
+        if (isUnreachable(error) ? client.clock.nowMs() >= goneAtMs : !isTemporary(error)) break;
       }
     }
     // If the caller aborted, it releases the lease itself.

@@ -554,3 +554,15 @@ it("the delay after a failed attempt doubles only up to the limit", async () => 
   await small.pass(100);
   expect(onError).toHaveBeenCalledTimes(1);
 });
+
+it("work() rejects if onError throws that no agent can be reached", async () => {
+  const { join, during } = world();
+  const { queues } = join("ann");
+  await during(50, queues.enqueue("mail", "a letter"));
+  const noAgent = notDone("CANNOT_CONNECT", "No agent.", "");
+  const onError = (): void => {
+    throw noAgent;
+  };
+  const work = queues.work("mail", () => Promise.reject(noAgent), { onError });
+  await expect(during(100, work)).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
+});
