@@ -231,3 +231,14 @@ test("a sleep does not count as idle time", async () => {
   expect(await check(2, 3_600_000)).toBe("Done.");
   expect(await check(60, 1000)).toMatch(/^You no longer hold src/);
 });
+
+test("closing waits for an earlier close, so that the server does not exit before all is released", async () => {
+  const { runner, call } = await holdingAnArea(60_000);
+  const events: string[] = [];
+  const close = async () => new Promise((end) => setTimeout(end, 100)).then(() => events.push("released"));
+  await call((session) => Object.assign(session, { close }));
+  void runner.close();
+  void runner.close().then(() => events.push("exit"));
+  await vi.advanceTimersByTimeAsync(100);
+  expect(events).toEqual(["released", "exit"]);
+});

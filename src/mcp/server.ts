@@ -54,6 +54,8 @@ export class ToolRunner {
   #session: Promise<ToolSession> | undefined;
   /** The session, once it is open. */
   #opened: ToolSession | undefined;
+  /** Resolves once all earlier sessions are closed. */
+  #closed: Promise<void> | undefined;
   #id: string | undefined;
   #runningCount = 0;
   /** When the last call ended, or the last hook that we know of ran. */
@@ -107,7 +109,12 @@ export class ToolRunner {
     if (this.#isIdle()) await this.close();
   }
 
+  /** Also waits for earlier calls of it: the process may exit next. */
   async close(): Promise<void> {
+    await (this.#closed = Promise.allSettled([this.#closed, this.#closeSession()]).then(() => {}));
+  }
+
+  async #closeSession(): Promise<void> {
     const opening = this.#session;
     this.#session = undefined;
     this.#opened = undefined;
