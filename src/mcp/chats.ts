@@ -3,6 +3,7 @@
  * names its chat by a session id. With the extension below, Codex also gives each chat and each of its subagents a "connection lease",
  * and tells us when that ends. Without it, a chat that has ended would keep all that it holds until it is idle.
  */
+import { setImmediate } from "node:timers/promises";
 import * as v from "valibot";
 
 import type { McpServer } from "./sdk.ts";
@@ -39,7 +40,9 @@ export class Chats<Runner extends { close(): Promise<void> }> {
   /** Closes a chat's runner when the last of its leases ends. */
   follow({ server }: McpServer): void {
     server.setRequestHandler("codex/connection/open", { params }, () => ({}));
-    server.setRequestHandler("codex/connection/release", { params }, ({ leaseId }) => {
+    server.setRequestHandler("codex/connection/release", { params }, async ({ leaseId }) => {
+      // The SDK takes longer to pass on a tool call. One that came just before must not start after its chat has ended.
+      await setImmediate();
       const runner = this.#byLease.get(leaseId);
       this.#byLease.delete(leaseId);
       // Codex waits for 5 s at most, so we answer first.
