@@ -1,5 +1,5 @@
 /** Goal: `once` keeps its promise for tools of any shape. `test/integration/frameworks.test.ts` has the real frameworks. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 
 import { createConsensus } from "../api/create-consensus.ts";
 import { gateFace } from "../faces/gates/gate-face.ts";
@@ -59,6 +59,10 @@ test("if `bind` finds none of its fields, all arguments count", async () => {
     expect([await pay.execute({ amount: 900 }), await pay.execute({ amount: 900 })]).toEqual([900, 900]);
     await expect(pay.execute({ amount: 5 })).rejects.toThrow("other arguments");
   }
+  // `bind` may leave out secrets.
+  const sent = vi.spyOn(group.state.gates, "once");
+  await bound("secret", ({ cents }) => cents).execute({ amount: 900 });
+  expect(Object.keys(sent.mock.calls[0]![1] as object)).toEqual(["sha256"]);
   for (const [at, picked] of [null, {}, { order: 1, coupon: undefined }].entries()) {
     const pay = bound(`fixed ${at}`, () => picked);
     expect([await pay.execute({ amount: 900 }), await pay.execute({ amount: 5 })]).toEqual([900, 900]);

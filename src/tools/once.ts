@@ -1,8 +1,10 @@
 /** Puts a tool of an agent framework behind a gate. */
+import { createHash } from "node:crypto";
 import { connect } from "../api/connect.ts";
 import { badOption, isPlain, isRecord, shown } from "../core/arguments.ts";
 import { assert } from "../core/assert.ts";
 import { QuorateError } from "../core/errors.ts";
+import { canonicalJson } from "../core/json.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
 import { adviceFor, guarded, NotRun } from "./adapters.ts";
@@ -59,8 +61,7 @@ async function runOnce<Input>(
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
   const name = key(input);
-  const bound = await bind?.(input);
-  const args = argumentsOf(name, isMissing(bound) ? input : bound);
+  const args = await boundArguments(name, input, bind);
   let result: unknown;
   let hasRun = false;
   const run = async (): Promise<Json> => {
@@ -108,10 +109,21 @@ function inDoubt(name: string, options?: ErrorOptions): NotRun {
   );
 }
 
-/** What `bind` returns for fields that don't exist. Approvers would see nothing, and all calls would count as the same. */
-function isMissing(bound: unknown): boolean {
+async function boundArguments<Input>(
+  name: string,
+  input: Input,
+  bind: OnceOptions<Input>["bind"],
+): Promise<Json> {
+  if (bind === undefined) return argumentsOf(name, input);
+  const bound = await bind(input);
   const values = typeof bound === "object" && bound !== null ? Object.values(bound) : [bound];
-  return values.length > 0 && values.every((value) => value === undefined);
+  if (values.length === 0 || values.some((value) => value !== undefined)) return argumentsOf(name, bound);
+  // Its fields are missing, so all calls would count as the same. We store only a hash, because `bind` may leave out secrets.
+  return {
+    sha256: createHash("sha256")
+      .update(canonicalJson(argumentsOf(name, input)))
+      .digest("hex"),
+  };
 }
 
 /** JSON makes `{}` of every set and `null` of NaN: approvers would not see them, and different calls would count as the same. */
