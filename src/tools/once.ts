@@ -1,10 +1,9 @@
 /** Puts a tool of an agent framework behind a gate. */
-import { createHash } from "node:crypto";
 import { connect } from "../api/connect.ts";
 import { badOption, isPlain, isRecord, shown } from "../core/arguments.ts";
 import { assert } from "../core/assert.ts";
 import { QuorateError } from "../core/errors.ts";
-import { canonicalJson } from "../core/json.ts";
+import { hashOf } from "../faces/gates/gate-entry.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
 import { adviceFor, guarded, NotRun } from "./adapters.ts";
@@ -119,11 +118,7 @@ async function boundArguments<Input>(
   const values = typeof bound === "object" && bound !== null ? Object.values(bound) : [bound];
   if (values.length === 0 || values.some((value) => value !== undefined)) return argumentsOf(name, bound);
   // Its fields are missing, so all calls would count as the same. We store only a hash, because `bind` may leave out secrets.
-  return {
-    sha256: createHash("sha256")
-      .update(canonicalJson(argumentsOf(name, input)))
-      .digest("hex"),
-  };
+  return { sha256: hashOf(argumentsOf(name, input)) };
 }
 
 /** JSON makes `{}` of every set and `null` of NaN: approvers would not see them, and different calls would count as the same. */
