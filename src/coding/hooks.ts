@@ -21,7 +21,7 @@ import {
   surplusEdits,
 } from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
-import { serverTokens, takeName } from "./session-name.ts";
+import { nameLeases, takeName } from "./session-name.ts";
 import { Worktree } from "./worktree.ts";
 import { shellTools } from "./tool-names.ts";
 
@@ -73,7 +73,8 @@ export class Hooks {
     );
     const watch = this.#watchOf(event);
     const session = new HookSession(name, call, watch, this.#watches);
-    if (this.#hasLostServer(call, serverTokens(holders, name))) watch.tell(serverEnded, name);
+    const servers = nameLeases(holders, name, "server").map((lease) => lease.token);
+    if (this.#hasLostServer(call, servers)) watch.tell(serverEnded, name);
     switch (event.hook_event_name) {
       case "PreToolUse":
         return session.beforeTool();

@@ -32,11 +32,13 @@ export function sessionKey({ kind, id }: SessionId): string {
   return `session-${createHash("sha256").update(`${kind} ${id}`).digest("hex").slice(0, 16)}`;
 }
 
-/** The tokens with which MCP servers hold this name, oldest first. */
-export function serverTokens(holders: readonly AreaHolder[], name: string): readonly number[] {
-  return holders
-    .filter(({ areas, intent }) => areas[0] === sessionAreas + name && intent?.startsWith("server"))
-    .map(({ token }) => token);
+/** The leases with which that side holds this name, oldest first. */
+export function nameLeases(
+  holders: readonly AreaHolder[],
+  name: string,
+  side: SessionId["side"],
+): readonly AreaHolder[] {
+  return holders.filter(({ areas, intent }) => areas[0] === sessionAreas + name && intent?.startsWith(side));
 }
 
 /** The session's name if it has one, or else the lowest free number. */

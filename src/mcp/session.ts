@@ -3,7 +3,7 @@
  *
  * We never read a lease's or task's `signal`: that would end its renewals after a sleep, while the model works on.
  */
-import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
+import { nameLeases, type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/leases/area-face.ts";
 import type { HeldLease, Lease } from "../faces/leases/held-lease.ts";
@@ -101,9 +101,7 @@ export class ToolSession {
   /** How long ago its host last ran a hook. */
   async hookSilenceMs(): Promise<number> {
     const holders = await this.state.areas.list(sessionAreas + this.name);
-    return Math.min(
-      ...holders.filter(({ intent }) => intent?.startsWith("hooks")).map(({ heardMs }) => heardMs),
-    );
+    return Math.min(...nameLeases(holders, this.name, "hooks").map(({ heardMs }) => heardMs));
   }
 
   get isOver(): boolean {
