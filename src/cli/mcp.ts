@@ -1,14 +1,17 @@
 /** `quorate mcp`: tools for coding agents that work on one project. */
-import { Writable } from "node:stream";
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { Worktree } from "../coding/worktree.ts";
+import { thrownMessage } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
 import { type OpenLog, openLog } from "./connection.ts";
-import { CommandContext } from "./context.ts";
-import { failureFrom } from "./failure.ts";
+import type { CommandContext } from "./context.ts";
+import { CommandFailure, type Failure, failureFrom, refusal } from "./failure.ts";
 import { type ConnectionOptions, newCommand, timeOption, withConnection } from "./options.ts";
+import { mainFile } from "./package-root.ts";
 import { upFolder } from "./places.ts";
 
 interface McpOptions extends ConnectionOptions {
@@ -68,19 +71,22 @@ async function openOrStart(options: McpOptions, tree: Worktree, context: Command
     if (options.agent.length > 0 || (code !== "CANNOT_CONNECT" && code !== "DATA_MISSING"))
       throw notDone("CANNOT_CONNECT", message, `Tell the user: ${hint}`);
   }
-  const { upDetached } = await import("./agents/up-detached.ts");
-  // Stdout carries the MCP messages, so print nothing there.
-  const silent = new CommandContext(
-    { ...context.io, out: new Writable({ write: (_bytes, _encoding, done) => done() }) },
-    context.interrupts,
-  );
-  await upDetached(silent, {
-    folder: folder(),
-    agents: undefined,
-    firstPort: undefined,
-    fresh: false,
-    choice: {},
-    needed: "quorum",
-  });
+  await startAgents(folder(), context.interrupts);
   return open();
+}
+
+/**
+ * Runs `quorate up --detach` in a process of its own, so that the agents are not our children. Other sessions need them, and
+ * hosts like opencode and Copilot CLI kill all descendants of a server when they quit.
+ */
+async function startAgents(folder: string, signal: AbortSignal): Promise<void> {
+  const words = [...process.execArgv, mainFile, "up", "--detach", "--json", `--data=${folder}`];
+  try {
+    await promisify(execFile)(process.execPath, words, { signal, windowsHide: true });
+  } catch (error) {
+    const [json] = /^{"error":.*}$/m.exec((error as { stderr?: string }).stderr ?? "") ?? [];
+    throw json === undefined
+      ? refusal("INTERNAL", `Quorate did not start: ${thrownMessage(error)}`, "Run: quorate up --detach")
+      : new CommandFailure((JSON.parse(json) as { error: Failure }).error);
+  }
 }

@@ -182,7 +182,9 @@ test("an answer names what was lost while its call waited", async () => {
 });
 
 test("while another session starts the agents, the model is not told to stop them", async () => {
-  const locked = notDone("DATA_LOCKED", "They are running.", "Stop them.");
+  const locked = Object.assign(new Error("They are running."), {
+    failure: { code: "DATA_LOCKED", message: "They are running.", hint: "Stop them." },
+  });
   expect(await answerTo(locked)).toMatch(/Repeat the call. If that fails too, tell the user: Stop them.$/);
 });
 

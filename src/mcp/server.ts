@@ -142,7 +142,9 @@ export class ToolRunner {
 
   async #explain(error: unknown, tool: Tool): Promise<string> {
     // An agent that can't start throws the `CommandFailure` of `cli`, which this folder may not import.
-    const { failure } = Object(error) as { failure?: { message: string; hint: string } };
+    const { failure } = Object(error) as { failure?: { code: string; message: string; hint: string } };
+    if (failure?.code === "DATA_LOCKED")
+      return `${failure.message} They may still be starting. Repeat the call. If that fails too, tell the user: ${failure.hint}`;
     if (failure !== undefined) return `${failure.message} Tell the user: ${failure.hint}`;
     if (!(error instanceof QuorateError)) return thrownMessage(error);
     return error.code === "CANNOT_CONNECT" && (await this.#ensureAgent())
@@ -189,8 +191,6 @@ function unanswered(tool: Tool, limitMs: number): string {
 /** The library's hints name options that a model does not have. */
 function hintFor({ code, outcome, hint }: QuorateError, tool: Tool): string {
   if (code === "DEADLOCK") return "Call leave_area, then take all that you need in one call.";
-  if (code === "DATA_LOCKED")
-    return `They may still be starting. Repeat the call. If that fails too, tell the user: ${hint}`;
   if (code === "TIMEOUT" && outcome === "notDone")
     // At a gate, "nothing was done" would read as news of the action, which another agent may be running.
     return `${gateTools.includes(tool) ? "Don't run the action now" : "Nothing was done"}. Call again to wait longer.`;

@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
+import { lockHolder } from "../../src/files/folder-lock.ts";
 import { allGone, root, Running, Workplace } from "./harness.ts";
 import { host } from "./mcp-client.ts";
 
@@ -58,6 +59,7 @@ test(
   slow,
   async () => {
     await using place = new Workplace();
+    await place.serve();
     mkdirSync("src/auth", { recursive: true });
     symlinkSync("src/auth", "link");
     // Only bob's waits run out. Ann's must last until the group answers.
@@ -113,6 +115,7 @@ test(
 
 test("a name that has voted stays with its session while the vote is open", slow, async () => {
   await using place = new Workplace();
+  await place.serve();
   const first = await host(place.folder, ["--votes"]);
   await first.call("who");
   await using idle = await host(place.folder, ["--votes", "--idle", "2s"]);
@@ -179,6 +182,7 @@ test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
 
 test("once_begin keeps every argument, whatever its name", slow, async () => {
   await using place = new Workplace();
+  await place.serve();
   await using ann = await host(place.folder);
   for (const key of ["prototype", "constructor"]) {
     expect(await ann.call("once_begin", { name: key, args: { [key]: true } })).toMatch(/^RUN/);
@@ -189,6 +193,7 @@ test("once_begin keeps every argument, whatever its name", slow, async () => {
 
 test("a text that is cut within an emoji reaches the host as valid Unicode", slow, async () => {
   await using place = new Workplace();
+  await place.serve();
   await using ann = await host(place.folder);
   const emojis = "😀".repeat(200);
   await ann.call("add_tasks", { tasks: [`a${emojis}`] });
@@ -199,6 +204,7 @@ test("a text that is cut within an emoji reaches the host as valid Unicode", slo
 
 test("a long answer is cut, and is whole in a file until the server ends", slow, async () => {
   await using place = new Workplace();
+  await place.serve();
   await using ann = await host(place.folder);
   await Promise.all(
     Array.from({ length: 61 }, async (_, at) => ann.call("take_area", { areas: [`a/${at}`], intent: "x" })),
@@ -309,6 +315,11 @@ test("cancelled and repeated calls take nothing; a stopped agent is started agai
   // On a busy machine the restart may outlast the call.
   expect(await ann.call("who")).toMatch(/You are claude-1|Repeat the call/);
   expect(await ann.call("who")).toContain("You are claude-1");
+
+  // Some hosts kill all descendants of their server when they quit.
+  if (!existsSync("/proc/self")) return;
+  const status = readFileSync(`/proc/${(await lockHolder(".quorate/agent_1"))!}/status`, "utf8");
+  expect([ann.pid, bob.pid]).not.toContain(Number(/^PPid:(.+)/m.exec(status)![1]));
 });
 
 test("a receipt is stored although the agent was killed during the action", slow, async () => {
@@ -341,6 +352,7 @@ test("an agent that is killed late in a wait is started again during that wait",
 
 test("the same areas in another order keep their place in line", slow, async () => {
   await using place = new Workplace();
+  await place.serve();
   await using ann = await host(place.folder);
   await using bob = await host(place.folder, ["--wait", "10ms"]);
   await ann.call("take_area", auth);
