@@ -1,8 +1,13 @@
 /** `quorate mcp`: tools for coding agents that work on one project. */
 import { execFile } from "node:child_process";
+import { statSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname } from "node:path";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 
+import { findDataFolder } from "../client/find-socket.ts";
+import { realPath } from "../client/project.ts";
 import { Worktree } from "../coding/worktree.ts";
 import { thrownMessage } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
@@ -16,6 +21,7 @@ import { upFolder } from "./places.ts";
 
 interface McpOptions extends ConnectionOptions {
   readonly as: string;
+  readonly project?: string;
   readonly votes?: true;
   readonly idle: number;
   readonly wait: number;
@@ -33,6 +39,7 @@ export function mcpCommand(context: CommandContext): Command {
       (text): string => agentId(text),
       "agent",
     )
+    .option("--project <folder>", "work there, if the host starts the server elsewhere")
     .option("--votes", "also the tools for votes")
     .addOption(
       timeOption(
@@ -46,6 +53,12 @@ export function mcpCommand(context: CommandContext): Command {
     );
   return context.act(withConnection(command), async (options: McpOptions) => {
     const { serveMcp } = await import("../mcp/server.ts");
+    const { project = "" } = options;
+    if (project !== "") {
+      // The errors of `chdir` name the old folder.
+      statSync(`${project}/`);
+      process.chdir(project);
+    }
     const tree = new Worktree(process.cwd());
     await serveMcp({
       open: async (name) => openOrStart({ ...options, as: name }, tree, context),
@@ -71,8 +84,19 @@ async function openOrStart(options: McpOptions, tree: Worktree, context: Command
     if (options.agent.length > 0 || (code !== "CANNOT_CONNECT" && code !== "DATA_MISSING"))
       throw notDone("CANNOT_CONNECT", message, `Tell the user: ${hint}`);
   }
+  if ((options.data ?? findDataFolder()) === undefined) requireProject(tree.main);
   await startAgents(folder(), context.interrupts);
   return open();
+}
+
+/** Editors start a user's servers in the home folder or in `/`. A session there would not see the claims in its project. */
+function requireProject(root: string): void {
+  if (root !== realPath(homedir()) && root !== dirname(root)) return;
+  throw refusal(
+    "DATA_MISSING",
+    `Quorate does not start by itself in ${root}: all projects below would share its tasks and areas.`,
+    "Work in a project. If you do, add --project and its folder to the arguments of quorate mcp.",
+  );
 }
 
 /**

@@ -180,6 +180,20 @@ test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
   },
 );
 
+test("a server in the home folder starts no agent there, and --project moves it", slow, async () => {
+  await using place = new Workplace();
+  const home = { HOME: join(place.folder, "home") };
+  mkdirSync(home.HOME);
+  await using lost = await host(home.HOME, [], "legacy", home);
+  expect(await lost.call("take_area", auth)).toMatch(/^ERROR Quorate does not start by itself.*--project/);
+  expect(existsSync("home/.quorate")).toBe(false);
+
+  await place.serve();
+  await using moved = await host("/", ["--project", place.folder], "legacy", home);
+  const file = { areas: [join(place.folder, "src/a.ts")], intent: "x" };
+  expect(await moved.call("take_area", file)).toContain("You have src/a.ts.");
+});
+
 test("once_begin keeps every argument, whatever its name", slow, async () => {
   await using place = new Workplace();
   await place.serve();

@@ -62,7 +62,8 @@ export function setupCommand(context: CommandContext): Command {
       context.result(entry, [JSON.stringify(entry, undefined, 2)]);
       if (!context.json)
         context.printers.err.line(
-          "Add this to your host's MCP settings. It has no hooks: areas hold only if the model asks.",
+          "Add this to your host's MCP settings. It has no hooks: areas hold only if the model asks.\n" +
+            'In Cursor and VS Code, add to args: "--project", "${workspaceFolder}"',
         );
       return;
     }
