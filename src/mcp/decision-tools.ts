@@ -70,8 +70,9 @@ export const gateTools: readonly Tool[] = [
     },
     run: async ({ name, args = {} }, context) => {
       const { session } = context;
+      // Subagents and some hosts' chats share this session. One that reported `nothingDone` would let the action run twice.
       if (session.gates.has(name))
-        return `You have begun ${name} already. Don't do it twice: call once_finish.`;
+        return `Your session has begun ${name} already. Don't do it twice. Call once_finish only if it was you, and not another of its agents.`;
       if (session.beginning.has(name))
         return `DON'T RUN: another call of yours waits for ${name}. Go by its answer.`;
       session.beginning.add(name);
