@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 
 import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
 import { dieOfCtrlCUnderShell, dieOfSignal, interruptSignal, killers } from "./interrupts.ts";
-import { wantsJson } from "./options.ts";
+import { hasFlag } from "./options.ts";
 import { run } from "./program.ts";
 import { leaveTerminal, OwnJob } from "./terminal/job.ts";
 import { type CommandIo, printersFor } from "./terminal/printer.ts";
@@ -57,7 +57,7 @@ export function runInProcess(): void {
   process.on("uncaughtException", (error) => {
     const failure = failureFrom(error);
     const { err } = printersFor(io);
-    showFailure(failure, err, wantsJson(process.argv));
+    showFailure(failure, err, hasFlag(process.argv, "--json"));
     showStack(error, err, process.env);
     process.exit(failure.exitCode);
   });

@@ -216,10 +216,10 @@ export function timeIn(unit: "s" | "m" | "h" | "d", most = 1e6): (text: string) 
   };
 }
 
-/** Whether a command line asks for JSON. What follows `--` belongs to another program. */
-export function wantsJson(argv: readonly string[]): boolean {
+/** Whether a command line has one of these flags. What follows `--` belongs to another program. */
+export function hasFlag(argv: readonly string[], ...flags: readonly string[]): boolean {
   const end = argv.indexOf("--");
-  return (end === -1 ? argv : argv.slice(0, end)).includes("--json");
+  return (end === -1 ? argv : argv.slice(0, end)).some((word) => flags.includes(word));
 }
 
 /** The `host:port` of an address that a person gave. Throws `BAD_OPTION`. */

@@ -6,7 +6,7 @@ import { allCommands } from "./all-commands.ts";
 import { CommandContext } from "./context.ts";
 import { corrected, namesOf } from "./corrections.ts";
 import { type Failure, failureFrom, showFailure, showStack, exitCodes, usageFailure } from "./failure.ts";
-import { wantsJson } from "./options.ts";
+import { hasFlag } from "./options.ts";
 import type { CommandIo } from "./terminal/printer.ts";
 
 const footer = `
@@ -61,7 +61,7 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
       return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     }
     const failure = endedBy(interrupts, failureFrom(corrected(error, program, argv) ?? error));
-    showFailure(failure, context.printers.err, wantsJson(argv));
+    showFailure(failure, context.printers.err, hasFlag(argv, "--json"));
     showStack(error, context.printers.err, io.environment);
     return failure.exitCode;
   }
@@ -100,11 +100,6 @@ function refuseVersion(argv: readonly string[]): void {
     "--version only prints the version of quorate.",
     "Leave it out; --help shows the command's arguments.",
   );
-}
-
-/** Whether one of these stands before `--`. */
-function hasFlag(argv: readonly string[], ...flags: readonly string[]): boolean {
-  return flags.includes(argv.find((word) => word === "--" || flags.includes(word)) ?? "");
 }
 
 /** Its own options, then those of its subcommands. */
