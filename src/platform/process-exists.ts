@@ -1,4 +1,4 @@
-/** True also for a zombie, and for a process of another user. */
+/** True also for a zombie, and for a process of another user. A negative id names a process group. */
 export function processExists(pid: number): boolean {
   try {
     return process.kill(pid, 0);

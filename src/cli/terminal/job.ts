@@ -4,6 +4,8 @@ import { closeSync, fstatSync, openSync } from "node:fs";
 import { devNull } from "node:os";
 import { isatty } from "node:tty";
 
+import { processExists } from "../../platform/process-exists.ts";
+
 /** What a command needs to know before it redraws lines. */
 export interface Job {
   readonly isInBackground: boolean;
@@ -69,11 +71,6 @@ function isInBackground(): boolean {
   );
   if (error !== undefined) return false;
   const [own, foreground = 0] = stdout.trim().split(/\s+/).map(Number);
-  if (foreground <= 0 || foreground === own) return false;
-  try {
-    return process.kill(-foreground, 0);
-  } catch (failure) {
-    // A shell that we ran and killed could not give the terminal back.
-    return (failure as NodeJS.ErrnoException).code !== "ESRCH";
-  }
+  // If we have killed a shell that we ran, the terminal still names its group, which is gone.
+  return foreground > 0 && foreground !== own && processExists(-foreground);
 }
