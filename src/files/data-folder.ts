@@ -2,14 +2,7 @@
  * An agent's data folder: its identity, private key, journal and snapshots. Only an explicit `init` or `up` creates one. An agent
  * whose disk was wiped must not return under its old name with an empty journal, because its promises would be forgotten.
  */
-import {
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  randomBytes,
-  sign,
-  type KeyObject,
-} from "node:crypto";
+import { createPrivateKey, generateKeyPairSync, randomBytes, type KeyObject } from "node:crypto";
 import { mkdirSync, readFileSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
@@ -19,7 +12,7 @@ import { allowed, isPresent, unusable } from "./access.ts";
 import { checksum } from "../platform/checksum.ts";
 import { checkFormat, corrupt, publicKeyFrom, readJsonFile } from "./cluster-file.ts";
 import { clusterIdFrom, clusterIdText, firstRulesOf, newClusterId } from "./cluster-id.ts";
-import { rawPublicKey } from "../platform/cryptography.ts";
+import { rawPublicKey, type Signer, signerOf } from "../platform/cryptography.ts";
 import { rejectCopyInUse } from "./copied-folder.ts";
 import { makeFolderDurably, writeFileDurably } from "./durable-file.ts";
 import { FolderLock, type OnLockChecked } from "./folder-lock.ts";
@@ -170,10 +163,10 @@ export class DataFolder {
   readonly disk: NodeDisk;
   /** The folder of the snapshots. */
   readonly snapshots: NodeDisk;
-  readonly #key: KeyObject;
+  readonly #signer: Signer;
   readonly #lock: FolderLock;
 
-  private constructor(path: string, identity: Identity, key: KeyObject, lock: FolderLock) {
+  private constructor(path: string, identity: Identity, signer: Signer, lock: FolderLock) {
     this.path = path;
     this.identity = identity;
     const mayWrite = (): void => lock.requireHeld();
@@ -182,7 +175,7 @@ export class DataFolder {
     // Data folders of the first version have none. If it was deleted, the groups will notice that their snapshots are missing.
     makeFolderDurably(snapshots, 0o700);
     this.snapshots = new NodeDisk(snapshots, "readAndWrite", mayWrite);
-    this.#key = key;
+    this.#signer = signer;
     this.#lock = lock;
   }
 
@@ -214,7 +207,7 @@ export class DataFolder {
 
   /** An Ed25519 signature of 64 bytes. */
   sign(bytes: Uint8Array): Uint8Array {
-    return new Uint8Array(sign(undefined, bytes, this.#key));
+    return this.#signer.sign(bytes);
   }
 
   /** Why this process has lost the folder: it was deleted or taken over. Undefined if it still holds it. */
@@ -252,7 +245,7 @@ function checkOwner(path: string, identity: Identity, expected: DataFolderExpect
 }
 
 /** Throws `DATA_CORRUPT` if the private key is gone or damaged, `DENIED` if it can't be read, `DATA_FOREIGN` if it is another's. */
-export function readKey(path: string, identity: Identity): KeyObject {
+export function readKey(path: string, identity: Identity): Signer {
   const file = join(path, files.key);
   let key: KeyObject;
   try {
@@ -261,11 +254,11 @@ export function readKey(path: string, identity: Identity): KeyObject {
     const { syscall, code } = cause as NodeJS.ErrnoException;
     throw syscall === undefined || code === "ENOENT" ? corrupt(file, cause) : unusable(file, cause);
   }
-  const found = rawPublicKey(createPublicKey(key));
-  if (Buffer.compare(found, identity.publicKey) !== 0) {
+  const signer = signerOf(key);
+  if (Buffer.compare(signer.publicKey, identity.publicKey) !== 0) {
     throw foreign(path, "to one key while its private key file holds another");
   }
-  return key;
+  return signer;
 }
 
 function foreign(path: string, belongs: string): QuorateError {

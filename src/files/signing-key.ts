@@ -1,9 +1,9 @@
 /** The file with which a client signs statements and ballots: an Ed25519 private key, as PEM. */
-import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { createPrivateKey, generateKeyPairSync, randomBytes } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { badOption } from "../core/arguments.ts";
-import { rawPublicKey, type Signer } from "../platform/cryptography.ts";
+import { signerOf, type Signer } from "../platform/cryptography.ts";
 import { renameNew, syncFolder, writeSynced } from "./durable-file.ts";
 
 /** Throws `BAD_OPTION`. */
@@ -11,10 +11,7 @@ export function readSigningKey(path: string): Signer {
   try {
     const key = createPrivateKey(readFileSync(path));
     if (key.asymmetricKeyType !== "ed25519") throw new Error(`it is of the type ${key.asymmetricKeyType}`);
-    return {
-      publicKey: rawPublicKey(createPublicKey(key)),
-      sign: (message) => new Uint8Array(sign(undefined, message, key)),
-    };
+    return signerOf(key);
   } catch (cause) {
     const why =
       (cause as NodeJS.ErrnoException).code === "ENOENT" ? "there is no such file" : (cause as Error).message;

@@ -45,9 +45,13 @@ export function newHash(): RunningHash {
 
 /** A new key that is lost when the process ends. */
 export function newSigner(): Signer {
-  const { privateKey, publicKey } = generateKeyPairSync("ed25519");
+  return signerOf(generateKeyPairSync("ed25519").privateKey);
+}
+
+/** Signs with an Ed25519 key. */
+export function signerOf(privateKey: KeyObject): Signer {
   return {
-    publicKey: rawPublicKey(publicKey),
+    publicKey: rawPublicKey(createPublicKey(privateKey)),
     sign: (message) => new Uint8Array(sign(undefined, message, privateKey)),
   };
 }
