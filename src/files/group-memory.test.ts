@@ -38,7 +38,8 @@ describe("the stored facts about groups", () => {
     new GroupMemory(folder).noteDecided(new Map([[main, end(5)]]));
     writeFileSync(join(folder, "decided.json"), "");
     expect(new GroupMemory(folder).of(main).decided).toBeUndefined();
-    const path = new GroupMemory(folder).stop(main, contradiction);
+    new GroupMemory(folder).stop(main, contradiction);
+    const path = join(folder, "stopped.json");
     writeFileSync(path, readFileSync(path, "utf8").slice(1));
     expect(() => new GroupMemory(folder)).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
   });

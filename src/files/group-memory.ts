@@ -53,12 +53,10 @@ export class GroupMemory {
     renameSync(`${this.#decidedPath}.new`, this.#decidedPath);
   }
 
-  /** Returns the path of the file that records the stop. */
-  stop(group: GroupName, contradiction: Contradiction): string {
+  stop(group: GroupName, contradiction: Contradiction): void {
     this.#stopped.set(group, contradiction);
     const text = JSON.stringify(Object.fromEntries(this.#stopped), undefined, 2);
     writeFileDurably(this.#stoppedPath, `${text}\n`, 0o644);
-    return this.#stoppedPath;
   }
 }
 

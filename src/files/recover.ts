@@ -24,8 +24,7 @@ import { addRecovery, unmovedGroups } from "./recoveries.ts";
 
 export interface RecoveredByForce {
   readonly agent: AgentId;
-  /** The agent's previous cluster, and its new one. */
-  readonly from: Uint8Array;
+  /** The agent's new cluster. */
   readonly cluster: Uint8Array;
   readonly groups: readonly { readonly group: GroupName; readonly before: Survivor }[];
   /** Groups with machines that we lack, or without entries. They go on after their last entry, so they may use lost indexes again. */
@@ -74,7 +73,7 @@ export async function recoverByForce(dataDir: string, wallMs: number): Promise<R
     groups: groups.map(({ group, before }) => ({ group, last: before.last, term: before.term })),
     ...(unmoved.length > 0 && { unmoved }),
   });
-  return { agent, from, cluster, groups, unmoved };
+  return { agent, cluster, groups, unmoved };
 }
 
 /** Moves groups that the last recovery left unmoved, with their machines. Rejects like `inspectSurvivor`, and if a machine is missing. */

@@ -55,7 +55,7 @@ const pongFrame = encodeFrame("pong", "", new Uint8Array(0)).parts[0] as Uint8Ar
 export class Connection {
   readonly #socket: Socket;
   readonly #reader: FrameReader;
-  #source: FrameSource;
+  #source: FrameSource = noSource;
   #handler: ConnectionHandler;
   #closed = false;
   #isGreeted = false;
@@ -79,14 +79,8 @@ export class Connection {
   };
   readonly #take = (frame: Frame): boolean => this.#arrived(frame);
 
-  constructor(
-    socket: Socket,
-    handler: ConnectionHandler,
-    frameBytesMax: number,
-    source: FrameSource = noSource,
-  ) {
+  constructor(socket: Socket, handler: ConnectionHandler, frameBytesMax: number) {
     this.#socket = socket;
-    this.#source = source;
     this.#handler = handler;
     this.#reader = new FrameReader(frameBytesMax);
     socket.setNoDelay(true);
