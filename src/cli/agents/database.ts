@@ -32,16 +32,11 @@ export function refuseForDatabase(flags: Readonly<Record<string, unknown>>): voi
 
 /** Runs a replica until it is told to stop. */
 export async function runReplica(options: Omit<AgentOptions, "id">, context: CommandContext): Promise<void> {
-  const ending = new AbortController();
-  let fatal: Error | undefined;
+  const failed = new AbortController();
   const id = `process-${process.pid}`;
-  const onFatal = (error: Error): void => {
-    fatal = error;
-    ending.abort();
-  };
   const main = () => ({ name: groupDefault, mechanism: "raft", machines: stockMachines() });
   const replica = await Replica.start(
-    { ...options, id, http: serveHttp(), onFatal },
+    { ...options, id, http: serveHttp(), onFatal: (error) => failed.abort(error) },
     new Map([[groupDefault, main]]),
   );
   const { address, isActive } = replica;
@@ -49,9 +44,9 @@ export async function runReplica(options: Omit<AgentOptions, "id">, context: Com
     `${context.printers.out.paint("green", "✔")} ${isActive ? "active" : "standing by"} at ${address}. Ctrl-C stops it.`,
     "Try: npx quorate put --data URL k v · the same command again for a standby",
   ]);
-  await untilInterrupted(AbortSignal.any([ending.signal, context.interrupts]));
+  await untilInterrupted(AbortSignal.any([failed.signal, context.interrupts]));
   await replica.close();
-  if (fatal !== undefined) throw fatal;
+  failed.signal.throwIfAborted();
 }
 
 /** Creates a folder from a backup. Resolves to its name. */
