@@ -3,6 +3,7 @@
  * members, later calls return their handles. When the last open handle is closed, the group is gone and its members'
  * names are free.
  */
+import { areSameNames } from "../core/members.ts";
 import { rulesNumberMax } from "../core/rules.ts";
 import { makeMachines } from "../faces/make-machines.ts";
 import { createHash, randomBytes } from "node:crypto";
@@ -177,11 +178,7 @@ class InProcessGroup {
   /** Throws `GROUP_MISMATCH` unless these options fit this group. */
   checkSame(member: AgentId, options: InProcessOptions): void {
     const ids = [...this.#members.keys()];
-    const isThis =
-      options.mechanism === this.#options.mechanism &&
-      options.members.length === ids.length &&
-      options.members.every((id) => this.#members.has(id));
-    if (!isThis) {
+    if (options.mechanism !== this.#options.mechanism || !areSameNames(options.members, ids)) {
       throw mismatchError(
         `${member} is already a member of another ${this.#options.mechanism} group in this process: ${ids.join(", ")}.`,
         "Name the same members, close that group's handles first, or give this one a network of its own.",

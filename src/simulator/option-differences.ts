@@ -1,4 +1,5 @@
 /** Splits options into independent differences from others, and converts them to text. */
+import { isRecord } from "../core/arguments.ts";
 import type { SimulationOptions } from "./options.ts";
 
 export interface Difference {
@@ -44,7 +45,7 @@ function* fieldsThatDiffer(
   for (const name of new Set([...Object.keys(plain), ...Object.keys(other)])) {
     const [before, value] = [plain[name], other[name]];
     if (worldText(before) === worldText(value)) continue;
-    const isWhole = !isFields(before) || !isFields(value) || "everySeconds" in value;
+    const isWhole = !isRecord(before) || !isRecord(value) || "everySeconds" in value;
     if (isWhole) yield { path: [...path, name], value };
     else yield* fieldsThatDiffer(before, value, [...path, name]);
   }
@@ -59,10 +60,6 @@ function withField(
     ...fields,
     [name]: rest.length === 0 ? value : withField(fields[name] as OptionValues, rest, value),
   };
-}
-
-function isFields(value: unknown): value is OptionValues {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function asFields(options: SimulationOptions): OptionValues {
