@@ -24,6 +24,7 @@ import {
   readAgents,
 } from "./cluster/cluster-folder.ts";
 import { type CommandFailure, refusal } from "./failure.ts";
+import type { ConnectionOptions } from "./options.ts";
 import { tokenOfEnvironment } from "../net/token.ts";
 import { type AgentPlace, type Reach, reachThrough, remotePlace } from "../client/diagnosis/agent-place.ts";
 
@@ -43,12 +44,7 @@ export interface FollowedReach extends Reach {
   readonly folder?: string | undefined;
 }
 
-export interface ReachOptions {
-  readonly data?: string;
-  readonly agent: readonly string[];
-  readonly keys?: string;
-  readonly database?: string;
-}
+type ReachOptions = Omit<ConnectionOptions, "timeout">;
 
 /** Throws `DATA_MISSING` without agents or a folder, `BAD_OPTION` for an invalid address, `DENIED` for another machine without keys. */
 export function agentPlaces(options: ReachOptions): AgentPlace[] {

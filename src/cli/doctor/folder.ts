@@ -18,7 +18,7 @@ import {
   warningDays,
 } from "../../net/tls/credentials.ts";
 import { failureFrom } from "../failure.ts";
-import { readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
+import { type AgentFolder, readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
 import { otherPortFor } from "../cluster/free-ports.ts";
 import { checkJournal, copySnapshot } from "../data/journal.ts";
 import { placeOf } from "../places.ts";
@@ -34,11 +34,7 @@ import {
   unlessFarAway,
 } from "../../client/diagnosis/query-agents.ts";
 
-export interface FolderPlace {
-  readonly id: string;
-  readonly address: string;
-  readonly dataFolder: string;
-}
+export type FolderPlace = Pick<AgentFolder, "id" | "address" | "dataFolder">;
 
 const repairedByOthers =
   "Start it while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore. With pbft: leave it stopped. Details: quorate journal check";
