@@ -5,7 +5,7 @@
 import { badOption, shown } from "../core/arguments.ts";
 import { areSameNames } from "../core/members.ts";
 import { emptyBytes } from "../core/bytes.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone } from "../core/errors.ts";
 import type { Address, AgentId, GroupName } from "../core/ids.ts";
 import type { Card, GossipMessage } from "../gossip/index.ts";
 import { systemClock } from "../platform/clock.ts";
@@ -88,10 +88,7 @@ class InProcessFleet {
     if (this.#isGone && this.#leaving.size === 0) throw closedError();
     const member = this.#isGone ? undefined : (this.#members.get(id) ?? this.#bringBack(id));
     if (member === undefined || member.isLeaving) {
-      throw new QuorateError("BUSY", `The agent ${id} is just leaving.`, {
-        outcome: "notDone",
-        hint: "Wait until its `close()` has resolved.",
-      });
+      throw notDone("BUSY", `The agent ${id} is just leaving.`, "Wait until its `close()` has resolved.");
     }
     member.handle ??= new GossipHandle({
       client: new FleetClient(member.fleet.direct, () => this.#scheduler.hold()),

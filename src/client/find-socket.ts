@@ -76,13 +76,10 @@ export function findAgentSockets(from?: string): readonly string[] {
  */
 export function runningSocketsIn(folder: string | undefined, from: string = ""): readonly string[] {
   if (folder === undefined) {
-    throw new QuorateError(
+    throw notDone(
       "DATA_MISSING",
       `There is no ${dataFolderName} folder in ${resolve(from)} or above.`,
-      {
-        outcome: "notDone",
-        hint: "Start an agent here with `quorate up --detach`, or say where one listens.",
-      },
+      "Start an agent here with `quorate up --detach`, or say where one listens.",
     );
   }
   const sockets = agentSocketsIn(folder);

@@ -11,7 +11,7 @@
  * An empty set of voters commits every index and wins every vote, so it can serve as the second half of a joint quorum.
  */
 import { assert } from "./assert.ts";
-import { QuorateError } from "./errors.ts";
+import { notDone, type QuorateError } from "./errors.ts";
 import type { AgentId, LogIndex } from "./ids.ts";
 
 export type VoteResult = "won" | "lost" | "pending";
@@ -242,8 +242,5 @@ export function weightedVoteResult(quorum: WeightedQuorum, voteOf: VoteOf): Vote
 }
 
 function badQuorum(message: string): QuorateError {
-  return new QuorateError("BAD_OPTION", message, {
-    outcome: "notDone",
-    hint: "Raise the quorum sizes until the quorums always overlap.",
-  });
+  return notDone("BAD_OPTION", message, "Raise the quorum sizes until the quorums always overlap.");
 }

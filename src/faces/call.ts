@@ -194,10 +194,7 @@ export function notYetError(agents: readonly string[]): QuorateError {
 
 /** The agent runs a version without this feature. `what` completes the message: "to change members". */
 export function tooOldError(who: "agent" | "leader", what: string): QuorateError {
-  return new QuorateError("PROTOCOL", `The ${who}'s program is too old ${what}.`, {
-    outcome: "notDone",
-    hint: "Upgrade all agents first.",
-  });
+  return notDone("PROTOCOL", `The ${who}'s program is too old ${what}.`, "Upgrade all agents first.");
 }
 
 /** Whether the agent's state machine lacks this command or query, as one of an earlier version may. */

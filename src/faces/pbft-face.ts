@@ -1,7 +1,7 @@
 /** The handle of a PBFT group, with certificates of decisions and evidence against members that lied. */
 import { badOption } from "../core/arguments.ts";
 import { unreachable } from "../core/assert.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import { decodeAnswer, type Learned, type Plain } from "../state/index.ts";
 import type { CertificateResult } from "../net/gateway.ts";
 import type { FoundEvidence, GroupProofs } from "../agent/proofs/group-proofs.ts";
@@ -147,13 +147,10 @@ function settle(attempt: Attempt<Uint8Array>, index: number, result: Certificate
 }
 
 function compactedError(index: number, earliest: number): QuorateError {
-  return new QuorateError(
+  return notDone(
     "COMPACTED",
     `The decision at index ${index} is no longer in the log, which begins at ${earliest}: its signatures are gone.`,
-    {
-      outcome: "notDone",
-      hint: "Get a certificate soon after the decision, and keep it. What was decided still holds.",
-    },
+    "Get a certificate soon after the decision, and keep it. What was decided still holds.",
   );
 }
 

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 
-import { QuorateError } from "../../core/errors.ts";
+import { notDone, QuorateError } from "../../core/errors.ts";
 import { groupDefault, groupName } from "../../core/ids.ts";
 import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -177,14 +177,11 @@ async function lockClusterFolder(folder: string): Promise<FolderLock> {
     const holder = await LockHolder.of(folder);
     // That process is out of reach for `quorate down`, so the original hint applies.
     if (holder?.isInSight === false) throw error;
-    throw new QuorateError(
+    throw notDone(
       "DATA_LOCKED",
       `The agents of ${folder} are already running${holder === undefined ? "" : `, started by process ${holder.pid}`}.`,
-      {
-        outcome: "notDone",
-        hint: "See `quorate status`, or stop them with `quorate down`.",
-        cause: error,
-      },
+      "See `quorate status`, or stop them with `quorate down`.",
+      error,
     );
   }
 }

@@ -1,6 +1,6 @@
 /** Sends requests to an agent that gossips, and keeps the process alive while a call waits. */
 import { badOption } from "../../core/arguments.ts";
-import { QuorateError } from "../../core/errors.ts";
+import { notDone, QuorateError } from "../../core/errors.ts";
 import type { ValueKind } from "../../gossip/index.ts";
 import type { FleetGateway } from "../../net/fleet-gateway.ts";
 import type { FleetAnswer, FleetRequest, Mark } from "../../net/fleet-wire.ts";
@@ -95,10 +95,7 @@ function errorFor(answer: FleetAnswer): QuorateError {
         hint: "Deleted and ended keys count for another day; counters and sets grow with each restart. Reuse keys, and keep large values elsewhere.",
       });
     case "refused":
-      return new QuorateError("BAD_VALUE", `The agent refuses it: ${answer.why}.`, {
-        outcome: "notDone",
-        hint: "Nothing was changed.",
-      });
+      return notDone("BAD_VALUE", `The agent refuses it: ${answer.why}.`, "Nothing was changed.");
     case "tooLarge":
       return new QuorateError("TOO_LARGE", `The answer has ${answer.byteLength} bytes.`, {
         outcome: "notDone",
@@ -118,10 +115,7 @@ function errorFor(answer: FleetAnswer): QuorateError {
     case "lost":
       return unansweredError("TIMEOUT", "notDone");
     case "closed":
-      return new QuorateError("CLOSED", "The agent has ended.", {
-        outcome: "notDone",
-        hint: "Start it again, and make a new handle.",
-      });
+      return notDone("CLOSED", "The agent has ended.", "Start it again, and make a new handle.");
     case "fleet":
     case "changed":
     case "value":
