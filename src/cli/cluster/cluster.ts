@@ -11,7 +11,7 @@ export interface ClusterStart {
   readonly commandOf?: (id: string) => readonly string[] | undefined;
 }
 
-/** So many of these voters. */
+/** At least `count` of these `voters` must run. */
 interface Quorum {
   readonly count: number;
   readonly voters: readonly string[];

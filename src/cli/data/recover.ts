@@ -111,7 +111,7 @@ function requireLost(
       `${startInstead(agentCommandFor(data, survivor))} If a group still can't, stop them all and repeat this. For a separate cluster with the same data: quorate backup, quorate restore.`,
     );
   }
-  // With --keys, the operator has tried: agents of another cluster may have those addresses now.
+  // If even the keys of --keys are refused, we go on: agents of another cluster may have those addresses now.
   if (mayDecide && keys === undefined) {
     throw refusal(
       "NOT_LOST",

@@ -61,9 +61,9 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
     const isStopped = isLocal && report === undefined && group === groupDefault;
     const known = current ?? own;
     if (known === undefined || takesPart({ ...known, self: id })) return true;
-    // Nobody is added to a pbft group or removed from it: the lists differ.
+    // The members of a pbft group never change, so its agents were founded with different lists. `compareMemberships` says that.
     if (own?.mechanism === "pbft") return true;
-    // One that leads, or has another history, is a worse finding.
+    // Keep an outsider that leads, or has another history: the later checks report that graver fault.
     if (own === undefined ? !isStopped : own.role === "leader" || own.contradiction !== undefined)
       return true;
     const others = groupsWith(id, views).filter((name) => name !== group);

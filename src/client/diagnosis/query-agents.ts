@@ -63,7 +63,7 @@ export async function queryAgents(
   const near = await queryTransitively(places, timeoutMs, group);
   const isAnswered = near.some(({ report, groups }) => report !== undefined && !waitsToJoin(groups));
   const far = isAnswered ? [] : await queryTransitively(others, timeoutMs, group);
-  // The others name the first ones, too. One that answers at another address may be a second agent of that name.
+  // `far` may repeat agents of `near`. Keep one that answers at another address: it may be a second agent of that name.
   const isRepeated = (view: AgentView): boolean =>
     near.some(
       (first) =>
