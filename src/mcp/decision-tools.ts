@@ -64,8 +64,9 @@ export const gateTools: readonly Tool[] = [
     does: "Call it before an action that must never happen twice: a payment, a release, a mail. Act only if it says RUN, then call once_finish.",
     input: {
       name: text("The same for the same action, like refund:1017"),
+      // The schema of a `record` has `propertyNames`. If a host passes that on to Gemini, all its requests fail.
       args: v.optional(
-        v.pipe(v.record(v.string(), v.any()), v.description("What exactly is done, like an amount")),
+        v.pipe(v.objectWithRest({}, v.any()), v.description("What exactly is done, like an amount")),
       ),
     },
     run: async ({ name, args = {} }, context) => {

@@ -69,6 +69,7 @@ test(
     expect(tools).toHaveLength(10);
     // Less than 3,000 tokens, at three or more characters per token.
     expect(JSON.stringify(tools).length).toBeLessThan(3 * 3000);
+    expect(JSON.stringify((await bob.client.listTools()).tools)).not.toContain("propertyNames");
 
     await ann.call("take_area", auth);
     const src = join(place.folder, "src");
