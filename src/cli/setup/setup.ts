@@ -28,6 +28,11 @@ interface SetupOptions extends Pick<SetupChoice, "worktrees"> {
   readonly yes?: true;
 }
 
+const otherHostNotes = [
+  "Add this to your host's MCP settings. It has no hooks: areas hold only if the model asks.",
+  'In Cursor and VS Code, add to args: "--project", "${workspaceFolder}"',
+];
+
 export function setupCommand(context: CommandContext): Command {
   const command = newCommand(
     "setup",
@@ -60,11 +65,7 @@ export function setupCommand(context: CommandContext): Command {
         );
       const entry = { mcpServers: { quorate: { command: server[0], args: server.slice(1) } } };
       context.result(entry, [JSON.stringify(entry, undefined, 2)]);
-      if (!context.json)
-        context.printers.err.line(
-          "Add this to your host's MCP settings. It has no hooks: areas hold only if the model asks.\n" +
-            'In Cursor and VS Code, add to args: "--project", "${workspaceFolder}"',
-        );
+      if (!context.json) for (const line of otherHostNotes) context.printers.err.line(line);
       return;
     }
     const change = (edit: FileEdit): string | undefined =>
