@@ -4,11 +4,11 @@ import { limits } from "../core/limits.ts";
 import type { LeaseState } from "../state/index.ts";
 import { marginMsOf, regain, type Lease } from "../faces/leases/held-lease.ts";
 import type { LeaseFace, LeaseOptions } from "../faces/leases/lease-face.ts";
-import { Suspender, runChild, tokensAbove, within } from "./child.ts";
+import { runChild, tokensAbove, within } from "./child.ts";
 import { makeOutputBlocking } from "./child-streams.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
-import { lostFailure, refusal, exitCodes } from "./failure.ts";
+import { lostFailure, refusal } from "./failure.ts";
 import {
   type NamedOptions,
   newCommand,
@@ -18,8 +18,7 @@ import {
   withCommands,
   withName,
 } from "./options.ts";
-import { untilInterrupted } from "./interrupts.ts";
-import { endsWithin } from "../platform/ends-within.ts";
+import { Hold } from "./hold.ts";
 import type { Paint } from "./terminal/colours.ts";
 import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
@@ -31,8 +30,6 @@ interface LockOptions extends NamedOptions {
   readonly ttl: number;
   readonly places: number;
 }
-
-const confirmMsMax = 5000;
 
 export function lockCommand(context: CommandContext): Command {
   const command = newCommand("lock", "run a command while holding a lease", [
@@ -63,7 +60,7 @@ without the lease.`,
     async ({ log }, name: string, program: readonly string[], options: LockOptions) => {
       const lease = await acquire(log.state.leases, name, options, context);
       const startedAtMs = performance.now();
-      const held = new HeldLease(lease, context);
+      const held = new Hold(shownText(name), lease, regain, context);
       const { token, place } = lease;
       const exitCode = await runChild({
         command: program,
@@ -73,7 +70,8 @@ without the lease.`,
           QUORATE_TOKEN: String(token),
           QUORATE_PLACE: String(place),
         },
-        until: held,
+        // The command gets half of the lease's margin to exit cleanly.
+        until: { signal: held.signal, graceMs: () => marginMsOf(held.current) / 2 },
         suspender: held.suspender,
         output: context.json ? process.stderr : process.stdout,
       });
@@ -83,7 +81,8 @@ without the lease.`,
           held.signal,
           "The command may be half done, or may have run beside another holder.",
         );
-      await held.release();
+      await held.stop();
+      await held.current.release();
       const heldMs = Math.round(performance.now() - startedAtMs);
       context.result({ lease: name, token, place, heldMs, exitCode }, []);
       return exitCode;
@@ -123,72 +122,6 @@ async function acquire(
   }
   context.remark(`waits for ${shownText(name)}, held by ${shownText(holder)} …`);
   return leases.acquire(name, { ...options, timeoutMs: wait });
-}
-
-/** The lease while the command runs. After the machine slept, a new grant may replace the first. */
-class HeldLease {
-  readonly suspender: Suspender = new Suspender();
-  readonly #context: CommandContext;
-  readonly #lost = new AbortController();
-  readonly #ended = new AbortController();
-  #lease: Lease;
-  #asking: Promise<void> | undefined;
-
-  constructor(lease: Lease, context: CommandContext) {
-    this.#context = context;
-    this.#lease = lease;
-    this.#watch();
-  }
-
-  /** Aborts when the lease is lost and the command must end. */
-  get signal(): AbortSignal {
-    return this.#lost.signal;
-  }
-
-  /** The command gets half of the lease's margin to exit cleanly. */
-  get graceMs(): number {
-    return marginMsOf(this.#lease) / 2;
-  }
-
-  /** The command may have ended while this process was paused. Then it counts as lost, unless the group confirms it soon. */
-  async settle(exitCode: number): Promise<void> {
-    const { interrupts } = this.#context;
-    const { signal } = this.#lease;
-    // An interrupted command keeps its own exit code, unless that would report success.
-    if (!signal.aborted || (interrupts.aborted && exitCode !== exitCodes.ok)) return;
-    await Promise.race([this.#asking, untilInterrupted(endsWithin(interrupts, confirmMsMax))]);
-    if (this.#lease.signal.aborted) this.#lost.abort(signal.reason);
-  }
-
-  /** Call it once the command has ended. */
-  async release(): Promise<void> {
-    this.#ended.abort();
-    await this.#asking;
-    await this.#lease.release();
-  }
-
-  #watch(): void {
-    const { signal } = this.#lease;
-    const lose = (): void => void (this.#asking = this.#ask(signal.reason));
-    if (signal.aborted) lose();
-    else signal.addEventListener("abort", lose, { once: true });
-  }
-
-  /** The lease has expired: suspends the command until we know whether another holder had it meanwhile. */
-  async #ask(reason: unknown): Promise<void> {
-    if (this.#ended.signal.aborted) return;
-    const again = this.suspender.suspend() ? await regain(this.#lease, this.#ended.signal) : undefined;
-    if (this.#ended.signal.aborted) return;
-    if (again === undefined) {
-      this.#lost.abort(reason);
-      return;
-    }
-    this.#lease = again;
-    this.#watch();
-    this.suspender.resume();
-    const what = `the machine slept; ${shownText(again.name)} had no other holder meanwhile, so the command goes on`;
-    this.#context.remark(what);
-  }
 }
 
 export function leasesCommand(context: CommandContext): Command {

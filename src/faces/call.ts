@@ -119,6 +119,12 @@ export function isTemporary(error: unknown): boolean {
   return error instanceof QuorateError && Object.hasOwn(unansweredMessages, error.code);
 }
 
+/**
+ * Once the group has answered, we wait this long for the next answer. That covers an election or a restart of the
+ * agents.
+ */
+export const silenceMsMax = 60_000;
+
 /** Whether the call timed out while no agent answered. The agents may be gone for good. */
 export function isUnreachable(error: unknown): boolean {
   return error instanceof QuorateError && error.code === "CANNOT_CONNECT";

@@ -5,7 +5,7 @@
  * With `timeoutMs`, the client stops asking after that time. Without it, it waits for other clients as long as needed, but each
  * request to the group still has a timeout.
  */
-import { asNotDone, closedError, hasUnknownOutcome, unansweredError } from "./call.ts";
+import { asNotDone, closedError, hasUnknownOutcome, silenceMsMax, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
 import {
   checkSignal,
@@ -32,12 +32,6 @@ export const claimChecks: ClaimChecks = {
 };
 
 type ClaimOptions = { readonly [Name in keyof ClaimChecks]: ReturnType<ClaimChecks[Name]> };
-
-/**
- * Once the group has answered, we wait this long for the next answer. That covers an election or a restart of the
- * agents.
- */
-export const silenceMsMax = 60_000;
 
 type GiveUp = "release" | "withdraw";
 

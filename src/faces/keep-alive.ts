@@ -13,7 +13,7 @@ import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { certainUntil } from "../state/index.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
-import { isTemporary, isUnreachable } from "./call.ts";
+import { isTemporary, isUnreachable, silenceMsMax } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checkWhole, ordinaryCall, type CheckedCall } from "./options.ts";
 
@@ -128,6 +128,27 @@ export class KeepAlive {
   /** It expired while the machine slept or this process was paused, so it could not be renewed. */
   get wasAsleep(): boolean {
     return this.#wasAsleep;
+  }
+
+  /**
+   * After a sleep: repeats `ask` until the group answers, unless no agent can be reached after a minute. `ask` resolves to what is
+   * held now, or to undefined if it is lost.
+   */
+  async askAgain<Held extends { readonly isOver: boolean }>(
+    signal: AbortSignal | undefined,
+    ask: (call: CheckedCall, askedAtMs: number) => Promise<Held | undefined>,
+  ): Promise<Held | undefined> {
+    const goneAtMs = this.#clock.nowMs() + silenceMsMax;
+    while (this.#options.client.closedBecause === undefined && signal?.aborted !== true) {
+      try {
+        const held = await ask({ ...ordinaryCall, signal }, this.#clock.passedMs());
+        if (held?.isOver !== true) return held;
+      } catch (error) {
+        // After a sleep, the network may need a moment too. But the agents may also be gone for good.
+        if (isUnreachable(error) ? this.#clock.nowMs() >= goneAtMs : !isTemporary(error)) break;
+      }
+    }
+    return undefined;
   }
 
   /** Stops renewing and aborts the signal. `because` completes the error message: "was released". Idempotent. */

@@ -1,4 +1,6 @@
 /** `quorate queue` as users type it: enqueue, take and work on tasks, and retry dead letters. */
+import { writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { Workplace } from "./harness.ts";
 
@@ -91,6 +93,22 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     expect(await place.json(["queue", "take", "mail", "--wait", "30s"])).toMatchObject({ attempt: 2 });
     expect(await worker.end("SIGCONT")).toBe(1);
     expect(worker.stderr).toContain("LEASE_LOST");
+  });
+
+  test("after the machine slept, the command goes on with its task", async () => {
+    await using place = new Workplace();
+    const { pids } = await place.up("--agents", "1");
+    await place.json(["queue", "enqueue", "trainings", "model-7", "--attempts", "1"]);
+    const train = ["sh", "-c", "echo runs; until [ -e done ]; do sleep 0.2; done"];
+    const worker = place.start(["queue", "work", "trainings", "--once", "--ttl", "6s", "--", ...train]);
+    await worker.shows(/runs/);
+    for (const pid of [worker.pid, ...pids]) process.kill(pid, "SIGSTOP");
+    await sleep(6500);
+    for (const pid of [worker.pid, ...pids]) process.kill(pid, "SIGCONT");
+    await worker.shows(/task \d+ had no other holder/);
+    writeFileSync("done", "");
+    expect(await worker.exited).toBe(0);
+    expect(await place.json(["queue"])).toEqual({ queues: [] });
   });
 
   test("S25: workers that are restarted use up no attempt", async () => {

@@ -1,12 +1,14 @@
 import type { Command } from "commander";
 
 import { QuorateError } from "../../core/errors.ts";
-import type { Task } from "../../faces/queues/held-task.ts";
+import type { Json } from "../../core/json.ts";
+import type { HeldTask, Task } from "../../faces/queues/held-task.ts";
 import { runChild } from "../child.ts";
 import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
+import { Hold } from "../hold.ts";
 import { type NamedOptions, newCommand, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
@@ -56,7 +58,7 @@ export function queueWorkCommand(context: CommandContext): Command {
       const unread = new AbortController();
       process.stdout.on("error", () => unread.abort());
       const run = async (task: Task): Promise<number> => {
-        const exitCode = await runFor(task, program, ttlMs);
+        const exitCode = await runFor(task, program, ttlMs, context);
         const { id, attempt } = task;
         const { err, out } = context.printers;
         if (context.json) await printLine(JSON.stringify({ queue, id, attempt, exitCode }));
@@ -109,13 +111,21 @@ function printLine(text: string): Promise<void> {
 }
 
 async function runFor(
-  { id, value, attempt, token, signal }: Task,
+  task: Task,
   command: readonly string[],
   ttlMs: number,
+  context: CommandContext,
 ): Promise<number> {
+  const { id, value, attempt, token } = task;
+  const held = new Hold(
+    `task ${id}`,
+    task as HeldTask<Json>,
+    async (own, ended) => own.regain(ended),
+    context,
+  );
   const text = textFromValue(value);
   const isVariable = Buffer.byteLength(text) <= variableBytesMax && !text.includes("\0");
-  return runChild({
+  const exitCode = await runChild({
     command,
     environment: {
       // A worker that runs within another task must not pass that one on.
@@ -126,8 +136,12 @@ async function runFor(
     },
     input: text,
     // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
-    until: { signal, graceMs: ttlMs / 20 },
+    until: { signal: held.signal, graceMs: () => ttlMs / 20 },
+    suspender: held.suspender,
   });
+  await held.settle(exitCode);
+  await held.stop();
+  return exitCode;
 }
 
 /** For a task that was run or printed. So a failure must not say that nothing happened. */

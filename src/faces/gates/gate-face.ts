@@ -6,8 +6,8 @@ import { missingApprovers } from "../../state/approvals.ts";
 import { type GateNews, missingAt } from "../../state/gate-rows.ts";
 import type { CertificateRule, GateRule, StoredRule } from "../../state/gate-rules.ts";
 import type { ApproveAnswer, EnterAnswer, GateState, Json, Plain, ResolveAnswer } from "../../state/index.ts";
-import { isNoSuchCall, tooOldError, unlessEnded } from "../call.ts";
-import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
+import { isNoSuchCall, silenceMsMax, tooOldError, unlessEnded } from "../call.ts";
+import { Claim, claimChecks } from "../claim.ts";
 import {
   approvalOf,
   approversDiffer,

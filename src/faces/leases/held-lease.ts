@@ -1,10 +1,9 @@
 /** A lease that this process holds: how it is renewed, released, and regained after a sleep. */
 import { shown } from "../../core/arguments.ts";
 import { leaseTopic, type AcquireAnswer, type LeaseNews, type RenewAnswer } from "../../state/index.ts";
-import { isTemporary, isUnreachable } from "../call.ts";
-import { type Claim, silenceMsMax } from "../claim.ts";
+import type { Claim } from "../claim.ts";
 import { KeepAlive } from "../keep-alive.ts";
-import { ordinaryCall, type CheckedCall } from "../options.ts";
+import type { CheckedCall } from "../options.ts";
 
 /**
  * A lease held by this process, renewed in the background until it is released.
@@ -125,28 +124,18 @@ export class HeldLease implements Lease {
   /** See `regain`. Asks again under the same claim, so that we keep our place if the group still has the claim. */
   async regain(signal: AbortSignal | undefined): Promise<HeldLease | undefined> {
     if (!this.#keepAlive.wasAsleep) return undefined;
-    const { client } = this.#claim.table;
     const wanted = { ttlMs: this.#claim.ttlMs, places: this.#places, waitMs: 0 };
-    const goneAtMs = client.clock.nowMs() + silenceMsMax;
-    while (client.closedBecause === undefined && signal?.aborted !== true) {
-      const askedAtMs = client.clock.passedMs();
-      try {
-        const call = { ...ordinaryCall, signal };
-        const { answer, index } = await this.#claim.send<AcquireAnswer>("acquire", wanted, call);
-        if (answer.kind !== "held") return undefined;
-        if (await this.#wasHeldByOthers(answer.token, signal)) break;
-        const { token, place } = answer;
-        const grant = { token, place, index, askedAtMs };
-        const lease = new HeldLease(this.#claim, this.#places, grant);
-        if (!lease.isOver) return lease;
-      } catch (error) {
-        // After a sleep, the network may need a moment too. But the agents may also be gone for good.
-        if (isUnreachable(error) ? client.clock.nowMs() >= goneAtMs : !isTemporary(error)) break;
-      }
-    }
+    let isTaken = false;
+    const lease = await this.#keepAlive.askAgain(signal, async (call, askedAtMs) => {
+      const { answer, index } = await this.#claim.send<AcquireAnswer>("acquire", wanted, call);
+      isTaken = answer.kind !== "held";
+      if (answer.kind !== "held" || (await this.#wasHeldByOthers(answer.token, signal))) return undefined;
+      const { token, place } = answer;
+      return new HeldLease(this.#claim, this.#places, { token, place, index, askedAtMs });
+    });
     // If the caller aborted, it releases the lease itself.
-    if (signal?.aborted !== true) await this.#claim.giveUp("release");
-    return undefined;
+    if (lease === undefined && !isTaken && signal?.aborted !== true) await this.#claim.giveUp("release");
+    return lease;
   }
 
   /**

@@ -10,8 +10,8 @@ import {
   leaseTopic,
   type ReleaseAnswer,
 } from "../../state/index.ts";
-import { hasUnknownOutcome, rejection } from "../call.ts";
-import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
+import { hasUnknownOutcome, rejection, silenceMsMax } from "../call.ts";
+import { Claim, claimChecks } from "../claim.ts";
 import type { GroupClient } from "../group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
 import {

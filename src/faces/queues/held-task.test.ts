@@ -6,6 +6,7 @@ import { describe, expect, it, vi } from "vitest";
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import { queueParts, TableMachine } from "../../state/index.ts";
 import { SmallWorld } from "../test-world.ts";
+import type { HeldTask } from "./held-task.ts";
 import { queueFace } from "./queue-face.ts";
 
 async function claimedByAnn() {
@@ -179,4 +180,55 @@ it("a read of a queue with a long claim writes nothing to the log", async () => 
   const { applied } = small.state;
   expect(await small.during(100, queues.list())).toMatchObject([{ claimed: 1 }]);
   expect(small.state.applied).toBe(applied);
+});
+
+describe("after a sleep", () => {
+  /** The task's signal aborts after 2,700 ms, and its claim expires after 3,000. */
+  async function sleptFor(ms: number) {
+    const claimed = await claimedByAnn();
+    const { small, ann } = claimed;
+    const task = claimed.task as HeldTask<string>;
+    ann.isStopped = true;
+    await small.pass(ms);
+    ann.wake();
+    expect(task.signal.aborted).toBe(true);
+    return { ...claimed, task };
+  }
+
+  it.each([false, true])(
+    "a worker goes on with a claim that the group still has; new session: %s",
+    async (isNew) => {
+      const { small, task, queues } = await sleptFor(2700);
+      if (isNew) small.closeSessions();
+      expect(await small.during(100, task.regain())).toBe(task);
+      await small.pass(10_000);
+      expect(task.signal.aborted).toBe(false);
+      expect(await small.during(100, task.acknowledge())).toBe(true);
+      expect(await small.during(100, queues.get("mail"))).toMatchObject({ ready: 0, claimed: 0 });
+    },
+  );
+
+  it("S25: a worker does not regain a task that another one has", async () => {
+    const { small, task, queues } = await sleptFor(5000);
+    const other = await small.during(3000, queues.claim("mail", { timeoutMs: 2500 }));
+    expect(await small.during(100, task.regain())).toBeUndefined();
+    expect(await small.during(100, task.acknowledge())).toBe(false);
+    expect(await small.during(100, other!.acknowledge())).toBe(true);
+  });
+
+  it("S25: a worker does not regain its task from another cluster", async () => {
+    const { small, ann, task } = await sleptFor(2700);
+    ann.connection.clusterChanged();
+    expect(await small.during(300, task.regain())).toBeUndefined();
+  });
+
+  it("S25: a worker that was cut off, but awake, does not regain its task", async () => {
+    const { small, ann, task } = await claimedByAnn();
+    const { signal } = task;
+    ann.connection.cut();
+    await small.pass(2700);
+    ann.connection.mend();
+    expect(signal.aborted).toBe(true);
+    expect(await small.during(100, (task as HeldTask<string>).regain())).toBeUndefined();
+  });
 });

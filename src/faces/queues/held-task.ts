@@ -82,7 +82,10 @@ export class HeldTask<V extends Json> implements Task<V> {
   readonly token: number;
   readonly #table: TableClient;
   readonly #queue: string;
-  readonly #keepAlive: KeepAlive;
+  readonly #ttlMs: number;
+  /** The client's `clusterChanges` at the claim. */
+  readonly #clusterChanges: number;
+  #keepAlive: KeepAlive;
   /** Set once `acknowledge` or `giveBack` was called. Resolves to whether the task is done. */
   #ending: Promise<boolean> | undefined;
   /** Request id of an acknowledgement whose outcome is unknown, for the next try. */
@@ -98,14 +101,9 @@ export class HeldTask<V extends Json> implements Task<V> {
     this.token = token;
     this.#table = table;
     this.#queue = queue;
-    this.#keepAlive = new KeepAlive({
-      client: table.client,
-      what: `The task ${id} of the queue ${shown(queue)}`,
-      ttlMs,
-      askedAtMs,
-      renew: async (call) => this.#send("extend", { ttlMs }, call),
-      giveBack: async () => this.handBack("Its worker has left."),
-    });
+    this.#ttlMs = ttlMs;
+    this.#clusterChanges = table.client.clusterChanges;
+    this.#keepAlive = this.#keptFrom(askedAtMs);
   }
 
   /** Lost, acknowledged or given back. Cheaper than reading `signal`. */
@@ -152,6 +150,35 @@ export class HeldTask<V extends Json> implements Task<V> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.giveBack();
+  }
+
+  /**
+   * Goes on with a task that was lost because this machine slept, under a new `signal`. Resolves to undefined unless the group still
+   * has this claim: only then no other worker had the task. Wait for it before you end the task.
+   */
+  async regain(signal?: AbortSignal): Promise<this | undefined> {
+    if (!this.#keepAlive.wasAsleep || this.isEnding) return undefined;
+    const kept = await this.#keepAlive.askAgain(signal, async (call, askedAtMs) => {
+      const isHeld = await this.#send("extend", { ttlMs: this.#ttlMs }, call);
+      // A cluster that has replaced ours may have the claim from a backup, and not know of later workers.
+      const isSameCluster = this.#clusterChanges === this.#table.client.clusterChanges;
+      return isHeld && isSameCluster ? this.#keptFrom(askedAtMs) : undefined;
+    });
+    if (kept === undefined) return undefined;
+    this.#keepAlive = kept;
+    return this;
+  }
+
+  #keptFrom(askedAtMs: number): KeepAlive {
+    const ttlMs = this.#ttlMs;
+    return new KeepAlive({
+      client: this.#table.client,
+      what: `The task ${this.id} of the queue ${shown(this.#queue)}`,
+      ttlMs,
+      askedAtMs,
+      renew: async (call) => this.#send("extend", { ttlMs }, call),
+      giveBack: async () => this.handBack("Its worker has left."),
+    });
   }
 
   async #acknowledge(): Promise<boolean> {

@@ -10,9 +10,9 @@ import {
   type OpenAnswer,
 } from "../../state/index.ts";
 import { usualQuorum, type Ballot, type Outcome, type Rule, type Scale } from "../../voting/index.ts";
-import { asNotDone, unlessEnded } from "../call.ts";
+import { asNotDone, silenceMsMax, unlessEnded } from "../call.ts";
 import { orderedFor } from "./choice-order.ts";
-import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
+import { Claim, claimChecks } from "../claim.ts";
 import type { GroupClient } from "../group-client.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import {

@@ -1,0 +1,77 @@
+/** A lease or a task while a command runs under it. After the machine slept, the command waits until the group confirms it. */
+import { endsWithin } from "../platform/ends-within.ts";
+import { Suspender } from "./child.ts";
+import type { CommandContext } from "./context.ts";
+import { exitCodes } from "./failure.ts";
+import { untilInterrupted } from "./interrupts.ts";
+
+const confirmMsMax = 5000;
+
+/** Resolves to undefined if it was lost for another reason than a sleep, or may have had another holder since. */
+type Regain<Held> = (held: Held, signal: AbortSignal) => Promise<Held | undefined>;
+
+export class Hold<Held extends { readonly signal: AbortSignal }> {
+  readonly suspender: Suspender = new Suspender();
+  /** After a sleep, a new grant may replace the first. */
+  current: Held;
+  readonly #name: string;
+  readonly #regain: Regain<Held>;
+  readonly #context: CommandContext;
+  readonly #lost = new AbortController();
+  readonly #ended = new AbortController();
+  #asking: Promise<void> | undefined;
+
+  constructor(name: string, held: Held, regain: Regain<Held>, context: CommandContext) {
+    this.#name = name;
+    this.current = held;
+    this.#regain = regain;
+    this.#context = context;
+    this.#watch();
+  }
+
+  /** Aborts when it is lost and the command must end. */
+  get signal(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** The command may have ended while this process was paused. Then it counts as lost, unless the group confirms it soon. */
+  async settle(exitCode: number): Promise<void> {
+    const { interrupts } = this.#context;
+    const { signal } = this.current;
+    // An interrupted command keeps its own exit code, unless that would report success.
+    if (!signal.aborted || (interrupts.aborted && exitCode !== exitCodes.ok)) return;
+    await Promise.race([this.#asking, untilInterrupted(endsWithin(interrupts, confirmMsMax))]);
+    if (this.current.signal.aborted) this.#lost.abort(signal.reason);
+  }
+
+  /** Call it once the command has ended. After that, `current` stays the same. */
+  async stop(): Promise<void> {
+    this.#ended.abort();
+    await this.#asking;
+  }
+
+  #watch(): void {
+    const { signal } = this.current;
+    const lose = (): void => void (this.#asking = this.#ask(signal.reason));
+    if (signal.aborted) lose();
+    else signal.addEventListener("abort", lose, { once: true });
+  }
+
+  /** It has expired: suspends the command until we know whether another holder had it meanwhile. */
+  async #ask(reason: unknown): Promise<void> {
+    const ended = this.#ended.signal;
+    if (ended.aborted) return;
+    const again = this.suspender.suspend() ? await this.#regain(this.current, ended) : undefined;
+    if (ended.aborted) return;
+    if (again === undefined) {
+      this.#lost.abort(reason);
+      return;
+    }
+    this.current = again;
+    this.#watch();
+    this.suspender.resume();
+    this.#context.remark(
+      `the machine slept; ${this.#name} had no other holder meanwhile, so the command goes on`,
+    );
+  }
+}
