@@ -159,13 +159,17 @@ function forwardSignals(tree: ProcessTree, suspender: Suspender | undefined): Di
     // Overdue timers run first, and notice if what we hold has expired.
     continuing = setTimeout(() => void (suspender?.isSuspended === true || tree.signal("SIGCONT")), 1);
   };
+  // An outer `quorate`, or `fg`, continues the program together with us.
+  const keepSuspended = (): void => void (suspender?.isSuspended === true && suspender.suspend());
   for (const name of passedOn) process.once(name, passOn);
+  process.on("SIGCONT", keepSuspended);
   process.on("SIGUSR2", passOnUser).once("SIGQUIT", quit).once("exit", kill).once("SIGTSTP", stop);
   killers.add(kill);
   return {
     [Symbol.dispose]() {
       killers.delete(kill);
       for (const name of passedOn) process.off(name, passOn);
+      process.off("SIGCONT", keepSuspended);
       process.off("SIGUSR2", passOnUser).off("SIGQUIT", quit).off("exit", kill).off("SIGTSTP", stop);
     },
   };
