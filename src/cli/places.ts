@@ -60,10 +60,12 @@ export function agentPlaces(options: ReachOptions): AgentPlace[] {
     return [{ ...place, id: undefined }];
   }
   if (agents !== undefined) return agents.map((agent) => placeOf(agent, credentials));
+  // Agents in a subfolder would not be found from the rest of the project, which would start its own.
+  const where = folder === undefined ? " in the project's root" : "";
   const there = options.data === undefined ? "" : ` --data ${shellQuoted(options.data)}`;
   throw noAgents(
     options.data,
-    `Start some with \`quorate up --detach${there}\`, or name one: --agent host:port.`,
+    `Start some with \`quorate up --detach${there}\`${where}, or name one: --agent host:port.`,
   );
 }
 
