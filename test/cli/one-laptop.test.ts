@@ -44,7 +44,9 @@ function expectRefused(
 describe("agents in the background", { timeout: 60_000 }, () => {
   test("an agent serves when `up` returns, and runs until `down`; the next `up` continues from its data", async () => {
     await using place = new Workplace();
-    const first = await place.run(["up", "-d"]);
+    // The agent must not keep a pipe or a lock of its starter. This one would hold our output open.
+    const withPipe = process.platform === "linux" ? ["bash", "-c", 'exec "$@" 63>&1', "bash"] : [];
+    const first = await place.runProcess(["up", "-d"], "", {}, withPipe);
     expect(first).toMatchObject({ code: 0, stderr: "" });
     expect(first.stdout).toMatch(/agent_1 \(process \d+\) runs in the background, data in \.quorate/);
     for (const next of ["quorate status", "members add agent_2 agent_3", "quorate down"])

@@ -1,6 +1,6 @@
 /** An agent in its own process, as seen by the process that started it. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, openSync } from "node:fs";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
 
 import type { GroupStatus } from "../../net/gateway.ts";
 import { answerTimer, type Timer } from "../../platform/timer.ts";
@@ -60,6 +60,9 @@ export const agentNodeFlags: readonly string[] = ["--max-semi-space-size=4"];
 const stopMsMax = 5000;
 /** An agent that does not report within this time is killed. Node starts in a fraction of it, even on a busy machine. */
 const silentMsMax = 30_000;
+/** Only Linux has it. */
+const descriptors = "/proc/self/fdinfo";
+const closeOnExec = 0o2_000_000;
 
 export class AgentProcess {
   readonly id: string;
@@ -150,7 +153,7 @@ export class AgentProcess {
     const child = spawn(
       process.execPath,
       [...agentNodeFlags, ...process.execArgv, program, ...command, "--data", this.dataFolder],
-      { stdio: ["ignore", log, log, "ipc"], windowsHide: true, detached },
+      { stdio: ["ignore", log, log, "ipc", ...(detached ? covering(log) : [])], windowsHide: true, detached },
     );
     closeSync(log);
     this.#child = child;
@@ -306,6 +309,26 @@ export class AgentProcess {
   #setState(state: AgentState): void {
     this.#state = state;
     this.#options.onChange();
+  }
+}
+
+/**
+ * Entries of `stdio` from descriptor 4 on. Node passes on the high descriptors that it has inherited, like the 200 of `flock 200`, and
+ * an agent in the background would hold that lock or pipe for good. `stdio` can't close them, so we put `log` in their place.
+ */
+function covering(log: number): readonly (number | "ignore")[] {
+  const inherited = (existsSync(descriptors) ? readdirSync(descriptors) : []).map(Number).filter(isPassedOn);
+  const length = Math.max(3, ...inherited) - 3;
+  return Array.from({ length }, (_, at) => (inherited.includes(at + 4) ? log : "ignore"));
+}
+
+function isPassedOn(descriptor: number): boolean {
+  try {
+    const [, flags] = /flags:\s*(\d+)/.exec(readFileSync(`${descriptors}/${descriptor}`, "utf8"))!;
+    return (Number(`0o${flags}`) & closeOnExec) === 0;
+  } catch {
+    // It has been closed since.
+    return false;
   }
 }
 
