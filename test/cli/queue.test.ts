@@ -99,16 +99,25 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     const { pids } = await place.up("--agents", "1");
     await place.json(["queue", "enqueue", "trainings", "model-7", "--attempts", "1"]);
+    await place.json(["queue", "enqueue", "exports", "sales", "--attempts", "1"]);
     const train = ["sh", "-c", "echo runs; until [ -e done ]; do sleep 0.2; done"];
     const worker = place.start(["queue", "work", "trainings", "--once", "--ttl", "6s", "--", ...train]);
-    await worker.shows(/runs/);
-    for (const pid of [worker.pid, ...pids]) process.kill(pid, "SIGSTOP");
+    const stubborn = ["sh", "-c", "trap '' TERM; echo runs; exec sleep 100"];
+    const leaving = place.start(["queue", "work", "exports", "--once", "--ttl", "6s", "--", ...stubborn]);
+    await Promise.all([worker.shows(/runs/), leaving.shows(/runs/)]);
+    for (const pid of [worker.pid, leaving.pid, ...pids]) process.kill(pid, "SIGSTOP");
     await sleep(6500);
-    for (const pid of [worker.pid, ...pids]) process.kill(pid, "SIGCONT");
+    // SIGTERM continues a paused command. It must not go on while the group has not confirmed its task.
+    leaving.child.kill("SIGCONT");
+    leaving.child.kill("SIGTERM");
+    await leaving.shows(/goes back/, 20_000).finally(() => {
+      for (const pid of [worker.pid, ...pids]) process.kill(pid, "SIGCONT");
+    });
     await worker.shows(/task \d+ had no other holder/);
     writeFileSync("done", "");
     expect(await worker.exited).toBe(0);
-    expect(await place.json(["queue"])).toEqual({ queues: [] });
+    expect(await leaving.exited).toBe(137);
+    expect(await place.json(["queue"])).toMatchObject({ queues: [{ name: "exports" }] });
   });
 
   test("S25: workers that are restarted use up no attempt", async () => {

@@ -120,7 +120,8 @@ async function runFor(
   const held = new Hold(
     `task ${id}`,
     task as HeldTask<Json>,
-    async (own, ended) => own.regain(ended),
+    // An interrupt continues the paused command, which may ignore it. So we stop asking, and end the command.
+    async (own, ended) => own.regain(AbortSignal.any([ended, context.interrupts])),
     context,
   );
   const text = textFromValue(value);
