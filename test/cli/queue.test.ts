@@ -117,7 +117,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     writeFileSync("done", "");
     expect(await worker.exited).toBe(0);
     expect(await leaving.exited).toBe(137);
-    expect(await place.json(["queue"])).toMatchObject({ queues: [{ name: "exports" }] });
+    expect(await place.json(["queue"])).toMatchObject({ queues: [{ name: "exports", ready: 1, dead: 0 }] });
   });
 
   test("S25: workers that are restarted use up no attempt", async () => {

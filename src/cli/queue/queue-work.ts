@@ -98,8 +98,9 @@ export function queueWorkCommand(context: CommandContext): Command {
       if (task === undefined) throw noTask(queue);
       const exitCode = await run(task);
       if (exitCode === exitCodes.ok) await acknowledge(task);
-      // After an interruption, closing the connection returns the task without using up an attempt.
       else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
+      // This uses up no attempt. Closing the connection waits for it, but would itself skip a task that a sleep has ended.
+      else void (task as HeldTask<Json>).handBack("Its worker has left.");
       return exitCode;
     },
   );
