@@ -1,9 +1,12 @@
-/** A suspended program stays suspended until we resume it. Method: a real process, and its state as `ps` shows it. */
+/** A suspended program stays so until we resume it, and no longer. Method: real processes. */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 
+import { temporaryFolder, until } from "../../test/support/runtime.ts";
 import { runChild, Suspender } from "./child.ts";
 
 test.skipIf(process.platform === "win32")(
@@ -35,3 +38,20 @@ test.skipIf(process.platform === "win32")(
     expect(state()).not.toContain("T");
   },
 );
+
+test.skipIf(process.platform === "win32")("what a suspended program leaves behind goes on", async () => {
+  const folder = temporaryFolder();
+  const script = `cd "$0"; (until [ -e go ]; do sleep 0.05; done; : >done) >/dev/null 2>&1 & echo $$; wait`;
+  const suspender = new Suspender();
+  let pid = 0;
+  const onChunk = (chunk: Buffer): void => {
+    pid = Number(chunk.toString());
+    suspender.suspend();
+    process.kill(pid, "SIGKILL");
+  };
+  const relay = { to: new PassThrough(), onChunk };
+  await runChild({ command: ["sh", "-c", script, folder], environment: {}, input: "", suspender, relay });
+  onTestFinished(() => void (existsSync(join(folder, "done")) || process.kill(-pid, "SIGKILL")));
+  writeFileSync(join(folder, "go"), "");
+  await until(() => existsSync(join(folder, "done")), "the process in the background goes on");
+});

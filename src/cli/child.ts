@@ -35,8 +35,9 @@ export class Suspender {
     this.#isSuspended = false;
   }
 
-  /** Undefined once the program has ended. */
+  /** Undefined once the program has ended. What it left in the background then goes on, as after any other end. */
   attach(tree: ProcessTree | undefined): void {
+    this.resume();
     this.#tree = tree;
   }
 }
