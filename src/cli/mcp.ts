@@ -90,13 +90,23 @@ async function openOrStart(options: McpOptions, tree: Worktree, context: Command
 }
 
 /** Editors start a user's servers in the home folder or in `/`. A session there would not see the claims in its project. */
-function requireProject(root: string): void {
-  if (root !== realPath(homedir()) && root !== dirname(root)) return;
+export function requireProject(root: string): void {
+  if (!isHome(root) && root !== dirname(root)) return;
   throw refusal(
     "DATA_MISSING",
     `Quorate does not start by itself in ${root}: all projects below would share its tasks and areas.`,
-    "Work in a project. If you do, add --project and its folder to the arguments of quorate mcp.",
+    "Work in a project. If you do, add --project and its folder to the arguments of quorate mcp, or run there: quorate up --detach",
   );
+}
+
+function isHome(folder: string): boolean {
+  try {
+    // An empty path would mean the current folder.
+    return folder === realPath(homedir() || "/");
+  } catch {
+    // In a container, the user id may have no home.
+    return false;
+  }
 }
 
 /**
