@@ -6,6 +6,8 @@ import { exitCodes } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
 
 const confirmMsMax = 5000;
+/** After this time, we say why the command is paused. */
+const silentMs = 2000;
 
 /** Resolves to undefined if it was lost for another reason than a sleep, or may have had another holder since. */
 type Regain<Held> = (held: Held, signal: AbortSignal) => Promise<Held | undefined>;
@@ -14,6 +16,8 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
   readonly suspender: Suspender = new Suspender();
   /** After a sleep, a new grant may replace the first. */
   current: Held;
+  /** Whether Ctrl-C or SIGTERM came while the command was paused. */
+  wasInterrupted = false;
   readonly #name: string;
   readonly #regain: Regain<Held>;
   readonly #context: CommandContext;
@@ -59,10 +63,9 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
 
   /** It has expired: suspends the command until we know whether another holder had it meanwhile. */
   async #ask(reason: unknown): Promise<void> {
-    const ended = this.#ended.signal;
-    if (ended.aborted) return;
-    const again = this.suspender.suspend() ? await this.#regain(this.current, ended) : undefined;
-    if (ended.aborted) return;
+    if (this.#ended.signal.aborted) return;
+    const again = this.suspender.suspend() ? await this.#regained() : undefined;
+    if (this.#ended.signal.aborted) return;
     if (again === undefined) {
       this.#lost.abort(reason);
       return;
@@ -73,5 +76,18 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
     this.#context.remark(
       `the machine slept; ${this.#name} had no other holder meanwhile, so the command goes on`,
     );
+  }
+
+  /** An interrupt continues the paused command, which may ignore it. So we stop asking then, and the command is ended. */
+  async #regained(): Promise<Held | undefined> {
+    const { interrupts } = this.#context;
+    // After an earlier interrupt, the command is cleaning up. That may go on.
+    const later = interrupts.aborted ? [] : [interrupts];
+    const why = `the machine slept; the command is paused until the group confirms ${this.#name} …`;
+    const telling = setTimeout(() => this.#context.remark(why), silentMs);
+    const again = await this.#regain(this.current, AbortSignal.any([this.#ended.signal, ...later]));
+    clearTimeout(telling);
+    this.wasInterrupted = again === undefined && later.some(({ aborted }) => aborted);
+    return again;
   }
 }

@@ -8,7 +8,7 @@ import { runChild, tokensAbove, within } from "./child.ts";
 import { makeOutputBlocking } from "./child-streams.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
-import { lostFailure, refusal } from "./failure.ts";
+import { interruption, lostFailure, refusal } from "./failure.ts";
 import {
   type NamedOptions,
   newCommand,
@@ -76,13 +76,12 @@ without the lease.`,
         output: context.json ? process.stderr : process.stdout,
       });
       await held.settle(exitCode);
-      if (held.signal.aborted)
-        throw lostFailure(
-          held.signal,
-          "The command may be half done, or may have run beside another holder.",
-        );
+      const hint = "The command may be half done, or may have run beside another holder.";
+      if (held.signal.aborted && !held.wasInterrupted) throw lostFailure(held.signal, hint);
       await held.stop();
       await held.current.release();
+      if (held.wasInterrupted)
+        throw interruption("Interrupted while the command was paused.", hint, "unknown");
       const heldMs = Math.round(performance.now() - startedAtMs);
       context.result({ lease: name, token, place, heldMs, exitCode }, []);
       return exitCode;

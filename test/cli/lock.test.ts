@@ -213,7 +213,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
       "--",
       "sh",
       "-c",
-      "trap '' USR2; echo runs as $$; cat",
+      "trap '' USR2 INT; echo runs as $$; cat",
     ]);
     const [, pid = ""] = await running.shows(/runs as (\d+)/);
     running.child.kill("SIGSTOP");
@@ -226,6 +226,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
       running.child.kill("SIGUSR2");
       await sleep(500);
       expect(isStopped(Number(pid))).toBe(true);
+      // Nor may it run on if it ignores Ctrl-C.
       running.child.kill("SIGINT");
       await allGone([Number(pid)]);
     } finally {

@@ -121,8 +121,7 @@ async function runFor(
   const held = new Hold(
     `task ${id}`,
     task as HeldTask<Json>,
-    // An interrupt continues the paused command, which may ignore it. So we stop asking, and end the command.
-    async (own, ended) => own.regain(AbortSignal.any([ended, context.interrupts])),
+    async (own, signal) => own.regain(signal),
     context,
   );
   const text = textFromValue(value);
