@@ -130,6 +130,11 @@ export class KeepAlive {
     return this.#wasAsleep;
   }
 
+  /** A cluster that has replaced ours may have the claim from a backup, and not know of later holders. */
+  get isSameCluster(): boolean {
+    return this.#options.client.clusterChanges === this.#clusterChangesAtGrant;
+  }
+
   /**
    * After a sleep: repeats `ask` until the group answers, unless no agent can be reached after a minute. `ask` resolves to what is
    * held now, or to undefined if it is lost.
@@ -181,9 +186,8 @@ export class KeepAlive {
     this.#renewAtMs = askedAtMs + promisedMs / 3;
   }
 
-  /** A cluster that has replaced ours may have the claim from a backup, and not know of later holders. */
   get #mayRenewLate(): boolean {
-    return !this.#wasSignalRead && this.#options.client.clusterChanges === this.#clusterChangesAtGrant;
+    return !this.#wasSignalRead && this.isSameCluster;
   }
 
   #endIfLate(nowMs: number, mayRenewLate: boolean): void {

@@ -100,7 +100,7 @@ export function queueWorkCommand(context: CommandContext): Command {
       if (exitCode === exitCodes.ok) await acknowledge(task);
       else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
       // This uses up no attempt. Closing the connection waits for it, but would itself skip a task that a sleep has ended.
-      else void (task as HeldTask<Json>).handBack("Its worker has left.");
+      else void (task as HeldTask<Json>).handBack();
       return exitCode;
     },
   );

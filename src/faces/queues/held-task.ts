@@ -83,8 +83,6 @@ export class HeldTask<V extends Json> implements Task<V> {
   readonly #table: TableClient;
   readonly #queue: string;
   readonly #ttlMs: number;
-  /** The client's `clusterChanges` at the claim. */
-  readonly #clusterChanges: number;
   #keepAlive: KeepAlive;
   /** Set once `acknowledge` or `giveBack` was called. Resolves to whether the task is done. */
   #ending: Promise<boolean> | undefined;
@@ -102,7 +100,6 @@ export class HeldTask<V extends Json> implements Task<V> {
     this.#table = table;
     this.#queue = queue;
     this.#ttlMs = ttlMs;
-    this.#clusterChanges = table.client.clusterChanges;
     this.#keepAlive = this.#keptFrom(askedAtMs);
   }
 
@@ -133,7 +130,7 @@ export class HeldTask<V extends Json> implements Task<V> {
   }
 
   /** Returns the task because this worker shuts down, not because the task failed. This does not count as an attempt. */
-  async handBack(reason: string): Promise<void> {
+  async handBack(reason = "Its worker has left."): Promise<void> {
     await this.#giveBack({ ...checkGiveBack({ reason }), workerEnds: true });
   }
 
@@ -160,8 +157,7 @@ export class HeldTask<V extends Json> implements Task<V> {
     if (!this.#keepAlive.wasAsleep || this.isEnding) return undefined;
     const kept = await this.#keepAlive.askAgain(signal, async (call, askedAtMs) => {
       const isHeld = await this.#send("extend", { ttlMs: this.#ttlMs }, call);
-      // A cluster that has replaced ours may have the claim from a backup, and not know of later workers.
-      const isSameCluster = this.#clusterChanges === this.#table.client.clusterChanges;
+      const { isSameCluster } = this.#keepAlive;
       return isHeld && isSameCluster ? this.#keptFrom(askedAtMs) : undefined;
     });
     if (kept === undefined) return undefined;
@@ -177,7 +173,7 @@ export class HeldTask<V extends Json> implements Task<V> {
       ttlMs,
       askedAtMs,
       renew: async (call) => this.#send("extend", { ttlMs }, call),
-      giveBack: async () => this.handBack("Its worker has left."),
+      giveBack: async () => this.handBack(),
     });
   }
 
