@@ -16,14 +16,14 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
   readonly suspender: Suspender = new Suspender();
   /** After a sleep, a new grant may replace the first. */
   current: Held;
-  /** Whether Ctrl-C or SIGTERM came while the command was paused. */
-  wasInterrupted = false;
   readonly #name: string;
   readonly #regain: Regain<Held>;
   readonly #context: CommandContext;
   readonly #lost = new AbortController();
   readonly #ended = new AbortController();
   #asking: Promise<void> | undefined;
+  /** Whether Ctrl-C or SIGTERM came while the command was paused. */
+  #wasInterrupted = false;
 
   constructor(name: string, held: Held, regain: Regain<Held>, context: CommandContext) {
     this.#name = name;
@@ -38,20 +38,24 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
     return this.#lost.signal;
   }
 
-  /** The command may have ended while this process was paused. Then it counts as lost, unless the group confirms it soon. */
-  async settle(exitCode: number): Promise<void> {
+  /**
+   * Call it once the command has ended. After that, `current` stays the same.
+   *
+   * The command may have ended while this process was paused. Then it counts as lost, unless the group confirms it soon. That
+   * holds for a success even after an interrupt: on waking, Node may hand us the timer, the signal and the exit in any order.
+   */
+  async settle(exitCode: number): Promise<"held" | "lost" | "interrupted"> {
     const { interrupts } = this.#context;
     const { signal } = this.current;
-    // An interrupted command keeps its own exit code, unless that would report success.
-    if (!signal.aborted || (interrupts.aborted && exitCode !== exitCodes.ok)) return;
-    await Promise.race([this.#asking, untilInterrupted(endsWithin(interrupts, confirmMsMax))]);
-    if (this.current.signal.aborted) this.#lost.abort(signal.reason);
-  }
-
-  /** Call it once the command has ended. After that, `current` stays the same. */
-  async stop(): Promise<void> {
+    const isCutShort = interrupts.aborted && exitCode !== exitCodes.ok;
+    if (signal.aborted && !isCutShort) {
+      await Promise.race([this.#asking, untilInterrupted(endsWithin(interrupts, confirmMsMax))]);
+      if (this.current.signal.aborted) this.#lost.abort(signal.reason);
+    }
     this.#ended.abort();
     await this.#asking;
+    if (isCutShort && this.#wasInterrupted) return "interrupted";
+    return this.signal.aborted ? "lost" : "held";
   }
 
   #watch(): void {
@@ -87,7 +91,7 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
     const telling = setTimeout(() => this.#context.remark(why), silentMs);
     const again = await this.#regain(this.current, AbortSignal.any([this.#ended.signal, ...later]));
     clearTimeout(telling);
-    this.wasInterrupted = again === undefined && later.some(({ aborted }) => aborted);
+    this.#wasInterrupted = again === undefined && later.some(({ aborted }) => aborted);
     return again;
   }
 }

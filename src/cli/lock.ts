@@ -75,12 +75,11 @@ without the lease.`,
         suspender: held.suspender,
         output: context.json ? process.stderr : process.stdout,
       });
-      await held.settle(exitCode);
+      const end = await held.settle(exitCode);
       const hint = "The command may be half done, or may have run beside another holder.";
-      if (held.signal.aborted && !held.wasInterrupted) throw lostFailure(held.signal, hint);
-      await held.stop();
+      if (end === "lost") throw lostFailure(held.signal, hint);
       await held.current.release();
-      if (held.wasInterrupted)
+      if (end === "interrupted")
         throw interruption("Interrupted while the command was paused.", hint, "unknown");
       const heldMs = Math.round(performance.now() - startedAtMs);
       context.result({ lease: name, token, place, heldMs, exitCode }, []);

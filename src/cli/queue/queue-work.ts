@@ -141,7 +141,6 @@ async function runFor(
     suspender: held.suspender,
   });
   await held.settle(exitCode);
-  await held.stop();
   return exitCode;
 }
 
