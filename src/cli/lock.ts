@@ -4,7 +4,8 @@ import { limits } from "../core/limits.ts";
 import type { LeaseState } from "../state/index.ts";
 import { marginMsOf, regain, type Lease } from "../faces/leases/held-lease.ts";
 import type { LeaseFace, LeaseOptions } from "../faces/leases/lease-face.ts";
-import { runChild, tokensAbove, within } from "./child.ts";
+import { runsUnderAll, tokensAbove, within } from "../platform/within.ts";
+import { runChild } from "./child.ts";
 import { makeOutputBlocking } from "./child-streams.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
@@ -98,11 +99,9 @@ async function acquire(
   const options: LeaseOptions = { ttlMs: ttl, places, signal: context.interrupts };
   const answer = await leases.tryAcquire(name, { ...options, timeoutMs: timeout });
   if (answer.kind === "held") return answer.lease;
-  const above = tokensAbove("lease", name);
-  if (above.length > 0) {
+  if (tokensAbove("lease", name).length > 0) {
     const { holders } = await leases.get(name, { timeoutMs: timeout, signal: context.interrupts });
-    // We would wait for ever only if all holders are commands that we run under. Any other holder may release its place.
-    if (holders.length > 0 && holders.every(({ token }) => above.includes(token))) {
+    if (runsUnderAll(name, holders)) {
       throw refusal(
         "BUSY",
         `This command runs under the lease ${shownText(name)} itself, so it would wait for ever.`,

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { notDone, QuorateError } from "../core/errors.ts";
+import { within } from "../platform/within.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { ToolRunner, type McpOptions } from "./server.ts";
 import { type Open, ToolSession } from "./session.ts";
@@ -86,6 +87,19 @@ test("a lost lock that has yet to expire is not the model's turn", async () => {
     lockLine: { wait: async () => {} },
   };
   expect(await run("lock", { name: "merge" }, session)).toMatch(/^Not yet. You are in line/);
+});
+
+test("a model that runs under quorate lock does not wait for that lock", async () => {
+  vi.stubEnv("QUORATE_WITHIN", within("lease", "merge", 7)["QUORATE_WITHIN"]);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const lockLine = { wait: async () => {}, leave: vi.fn<() => void>() };
+  const lockWhileHeldBy = async (token: number): Promise<string> => {
+    const leases = { get: async () => ({ holders: [{ holder: "ann", token }] }) };
+    return run("lock", { name: "merge" }, { state: { leases }, locks: new Map(), lockLine });
+  };
+  expect(await lockWhileHeldBy(8)).toMatch(/^Not yet: ann has merge/);
+  expect(await lockWhileHeldBy(7)).toMatch(/^You can't get merge/);
+  expect(lockLine.leave).toHaveBeenCalledOnce();
 });
 
 test("of subagents that ask for one lock, only the first hears that it has it", async () => {

@@ -12,6 +12,7 @@ import type { HeldTask } from "../faces/queues/held-task.ts";
 import type { Json } from "../core/json.ts";
 import { activityLines, holderLine, taskAreas } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
+import { runsUnderAll } from "../platform/within.ts";
 import { anyOverlap, isPath } from "../state/area-names.ts";
 import { ttlMs } from "./session.ts";
 import { text, tool, type Tool } from "./tool.ts";
@@ -224,6 +225,10 @@ export const workTools: readonly Tool[] = [
       const lease = session.locks.get(name) ?? (await session.lockLine.wait(name, acquire, context));
       if (lease === undefined) {
         const { holders } = await leases.get(name);
+        if (runsUnderAll(name, holders)) {
+          session.lockLine.leave((key) => key === name);
+          return `You can't get ${name}: you were started under quorate lock ${name}, which holds it until you end. Tell the user.`;
+        }
         // Our own name may be there because of a grant that has just come, or a lost lease that has yet to expire.
         const others = holders.map(({ holder }) => holder).filter((holder) => holder !== session.name);
         const who = others.length > 0 ? `: ${oneLine(others.join(", "))} has ${name}` : "";
