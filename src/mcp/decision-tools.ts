@@ -65,8 +65,12 @@ export const gateTools: readonly Tool[] = [
     input: {
       name: text("The same for the same action, like refund:1017"),
       // The schema of a `record` has `propertyNames`. If a host passes that on to Gemini, all its requests fail.
+      // OpenAI's Python SDK takes `additionalProperties: {}` for false, and would call this schema strict.
       args: v.optional(
-        v.pipe(v.objectWithRest({}, v.any()), v.description("What exactly is done, like an amount")),
+        v.pipe(
+          v.objectWithRest({}, v.any()),
+          v.metadata({ description: "What exactly is done, like an amount", additionalProperties: true }),
+        ),
       ),
     },
     run: async ({ name, args = {} }, context) => {
@@ -165,14 +169,14 @@ export const voteTools: readonly Tool[] = [
     name: "vote_cast",
     does: "Votes. Without arguments, lists the questions that wait for you.",
     input: {
-      name: v.optional(v.string()),
-      choice: v.optional(v.union([v.string(), v.array(v.string())])),
+      name: v.nullish(v.string()),
+      choice: v.optional(v.union([v.string(), v.array(v.string()), v.null()])),
       reason: v.optional(v.string()),
     },
-    run: async ({ name, choice, reason }, { session }) => {
+    run: async ({ name = null, choice = null, reason }, { session }) => {
       const { motions } = session.state;
-      if (name === undefined && choice !== undefined) return "Not counted: give the name of the vote.";
-      if (name === undefined || choice === undefined) {
+      if (name === null && choice !== null) return "Not counted: give the name of the vote.";
+      if (name === null || choice === null) {
         const open = await motions.list({ mine: true });
         const lines = open.map((motion) =>
           oneLine(`${motion.name}: ${motion.question} (${askedFor(motion)})`),

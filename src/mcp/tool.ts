@@ -19,6 +19,7 @@ export interface Tool<Input extends v.ObjectEntries = v.ObjectEntries> {
   readonly name: string;
   /** The description for the model. Keep it short: it costs tokens in every request. */
   readonly does: string;
+  /** In strict mode, a model must give every argument. So allow null where only leaving one out has the right effect. */
   readonly input: Input;
   readonly changesNothing?: true;
   /** Resolves to what the model reads: what happened, and what to do next. */

@@ -43,7 +43,9 @@ test(
             const [, id, what = ""] = /^Task (\d+) is yours.*\n(.*)/.exec(await each.call("next_task")) ?? [];
             if (id === undefined) return;
             done.push(what);
-            expect(await each.call("task_done", { id: Number(id) })).toBe(`Task ${id} is done.`);
+            // A model in strict mode must give every argument.
+            const input = { id: Number(id), ...(done.length % 2 ? { failed: null } : {}) };
+            expect(await each.call("task_done", input)).toBe(`Task ${id} is done.`);
           }
         }),
       );
@@ -70,6 +72,7 @@ test(
     // Less than 3,000 tokens, at three or more characters per token.
     expect(JSON.stringify(tools).length).toBeLessThan(3 * 3000);
     expect(JSON.stringify((await bob.client.listTools()).tools)).not.toContain("propertyNames");
+    expect(JSON.stringify(tools)).not.toContain('"additionalProperties":{}');
 
     await ann.call("take_area", auth);
     const src = join(place.folder, "src");
@@ -103,12 +106,14 @@ test(
 
     await expect.poll(async () => ann.call("lock", { name: "merge" }), soon).toContain("fencing token");
     expect(await bob.call("lock", { name: "merge" })).toContain("claude-1 has merge");
+    expect(await bob.call("who", { area: null })).toContain("claude-1 has the lock merge");
     await ann.call("unlock", { name: "merge" });
     await expect.poll(async () => bob.call("lock", { name: "merge" }), soon).toContain("You have the lock");
 
     const motion = { name: "m", question: "Merge?", choices: ["yes", "no"], voters: ["claude-2"] };
     await bob.call("vote_open", motion);
-    expect(await bob.call("vote_cast")).toBe("m: Merge? (yes | no)");
+    for (const input of [{}, { name: null, choice: null }])
+      expect(await bob.call("vote_cast", input)).toBe("m: Merge? (yes | no)");
     expect(await bob.call("vote_cast", { name: "m", choice: "yes" })).toBe("Your ballot is counted.");
     await expect.poll(async () => bob.call("vote_result", { name: "m" }), soon).toContain('"yes"');
   },
