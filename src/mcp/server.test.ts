@@ -102,6 +102,13 @@ test("a model that runs under quorate lock does not wait for that lock", async (
   expect(lockLine.leave).toHaveBeenCalledOnce();
 });
 
+test("a model that waits for a task hears of those that its session has not finished", async () => {
+  const queues = { claim: async () => {}, get: async () => ({ claimed: 1, blocked: 1, delayed: 0 }) };
+  const next = async (tasks: Map<number, object>) => run("next_task", {}, { state: { queues }, tasks });
+  expect(await next(new Map())).toContain("1 waiting. Call again");
+  expect(await next(new Map([[7, {}]]))).toContain("Your session has not finished task 7");
+});
+
 test("of subagents that ask for one lock, only the first hears that it has it", async () => {
   const session = { state: {}, locks: new Map(), lockLine: { wait: async () => ({ token: 7 }) } };
   const lock = async () => run("lock", { name: "merge" }, session);

@@ -153,9 +153,12 @@ export const workTools: readonly Tool[] = [
       });
       if (task === undefined) {
         const { claimed, blocked, delayed } = await queues.get(name);
+        // The model may have forgotten a task, or missed the answer that gave it one. It must not wait for itself.
+        const own = [...session.tasks.keys()].join(", ");
+        const yours = own === "" ? "" : ` Your session has not finished task ${own}: see who.`;
         return claimed + blocked + delayed === 0
           ? `${name} has no open tasks.`
-          : `No task is ready: ${claimed} in work, ${blocked + delayed} waiting. Call again with wait: true, or stop.`;
+          : `No task is ready: ${claimed} in work, ${blocked + delayed} waiting.${yours} Call again with wait: true, or stop.`;
       }
       const what = typeof task.value === "string" ? task.value : JSON.stringify(task.value);
       // Only so that `who` shows it.
