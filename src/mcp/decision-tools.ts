@@ -10,7 +10,7 @@ import type { MotionState } from "../faces/votes/motion-face.ts";
 import { typedBallot } from "../faces/votes/typed-ballot.ts";
 import type { GateState, Json } from "../state/index.ts";
 import { type OpenGate, type ToolSession, ttlMs } from "./session.ts";
-import { text, tool, type Tool, type ToolContext } from "./tool.ts";
+import { omittable, text, tool, type Tool, type ToolContext } from "./tool.ts";
 import { oneLine } from "../platform/one-line.ts";
 
 /** Resolves to the gate once the model may act, or to the reason why it may not. The action lasts until `end`. */
@@ -169,14 +169,14 @@ export const voteTools: readonly Tool[] = [
     name: "vote_cast",
     does: "Votes. Without arguments, lists the questions that wait for you.",
     input: {
-      name: v.nullish(v.string()),
-      choice: v.optional(v.union([v.string(), v.array(v.string()), v.null()])),
+      name: omittable(v.string()),
+      choice: omittable(v.string(), v.array(v.string())),
       reason: v.optional(v.string()),
     },
-    run: async ({ name = null, choice = null, reason }, { session }) => {
+    run: async ({ name, choice, reason }, { session }) => {
       const { motions } = session.state;
-      if (name === null && choice !== null) return "Not counted: give the name of the vote.";
-      if (name === null || choice === null) {
+      if (name === undefined && choice !== undefined) return "Not counted: give the name of the vote.";
+      if (name === undefined || choice === undefined) {
         const open = await motions.list({ mine: true });
         const lines = open.map((motion) =>
           oneLine(`${motion.name}: ${motion.question} (${askedFor(motion)})`),

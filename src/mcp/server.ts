@@ -207,10 +207,12 @@ function wellFormed(text: string): string {
 /** Reports only the first fault of the input, shortened. The SDK would list all, with their values, however long. */
 function schemaOf({ input }: Tool) {
   const schema = v.strictObject(input);
-  const validate = (given: unknown) => {
+  const validate = (sent: unknown) => {
+    // Models send null for arguments that they mean to leave out.
+    const given = Object.fromEntries(Object.entries(sent as object).filter(([, value]) => value !== null));
     const { success, output, issues } = v.safeParse(schema, given, { abortEarly: true });
     // The input as sent, plus defaults. Valibot's copy drops keys like `constructor`, which an approver must see.
-    if (success) return { value: { ...output, ...(given as object) } };
+    if (success) return { value: { ...output, ...given } };
     const [issue] = issues;
     const path = v.getDotPath(issue) ?? "input";
     // Valibot says "Expected never".

@@ -19,7 +19,6 @@ export interface Tool<Input extends v.ObjectEntries = v.ObjectEntries> {
   readonly name: string;
   /** The description for the model. Keep it short: it costs tokens in every request. */
   readonly does: string;
-  /** In strict mode, a model must give every argument. So allow null where only leaving one out has the right effect. */
   readonly input: Input;
   readonly changesNothing?: true;
   /** Resolves to what the model reads: what happened, and what to do next. */
@@ -33,4 +32,14 @@ export function tool<Input extends v.ObjectEntries>(definition: Tool<Input>): To
 
 export function text(description: string, charactersMax = 255): v.GenericSchema<string> {
   return v.pipe(v.string(), v.minLength(1), v.maxLength(charactersMax), v.description(description));
+}
+
+/**
+ * For an argument whose absence means something that no value does. In strict mode a model must give every argument, so the
+ * schema offers null. The server removes it before the tool runs.
+ */
+export function omittable<Options extends readonly v.GenericSchema[]>(
+  ...options: Options
+): v.OptionalSchema<Options[number], undefined> {
+  return v.optional(v.union([...options, v.null()]));
 }

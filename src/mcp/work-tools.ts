@@ -15,7 +15,7 @@ import { oneLine } from "../platform/one-line.ts";
 import { runsUnderAll } from "../platform/within.ts";
 import { anyOverlap, isPath } from "../state/area-names.ts";
 import { ttlMs } from "./session.ts";
-import { text, tool, type Tool } from "./tool.ts";
+import { omittable, text, tool, type Tool } from "./tool.ts";
 import { taskRequestId } from "../coding/task-id.ts";
 
 /** More would fill the model's context. */
@@ -57,12 +57,12 @@ export const workTools: readonly Tool[] = [
   tool({
     name: "who",
     does: "Shows which other agents work on which files, locks and tasks, and why. Call it before you plan.",
-    input: { area: v.nullish(text("Only this file, folder or name", 1024)) },
+    input: { area: omittable(text("Only this file, folder or name", 1024)) },
     changesNothing: true,
-    run: async ({ area = null }, { session, tree }) => {
+    run: async ({ area }, { session, tree }) => {
       const meant =
-        area === null || area.startsWith("worktree:") ? area : inAnyWorktree(areasIn(tree, [area])[0]!);
-      const all = activityLines(await activityInWorktrees(session.state, meant ?? undefined, {}), oneLine);
+        area === undefined || area.startsWith("worktree:") ? area : inAnyWorktree(areasIn(tree, [area])[0]!);
+      const all = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine);
       // One shell command may edit more files than we show, so those come last.
       const isEdit = (line: string): boolean => line.includes(`: ${edited} (`);
       const lines = [...all.filter((line) => !isEdit(line)), ...all.filter(isEdit)];
@@ -177,18 +177,20 @@ export const workTools: readonly Tool[] = [
   tool({
     name: "task_done",
     does: "Finishes a task of yours. With failed, it goes back for another attempt.",
-    input: { id: v.pipe(v.number(), v.integer()), failed: v.nullish(text("Why you could not do it", 300)) },
-    run: async ({ id, failed = null }, { session }) => {
+    input: { id: v.pipe(v.number(), v.integer()), failed: omittable(text("Why you could not do it", 300)) },
+    run: async ({ id, failed }, { session }) => {
       const { task, area } = session.tasks.get(id) ?? {};
       if (task === undefined)
         throw badOption(
           `Task ${id} is not yours.`,
           `Yours: ${[...session.tasks.keys()].join(", ") || "none; call next_task"}.`,
         );
-      const isDone = failed === null ? await task.acknowledge() : await task.giveBack({ reason: failed });
+      const isDone =
+        failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
       await area?.release();
-      if (failed !== null) return `Task ${id} is given back. It gets another attempt if it has one left.`;
+      if (failed !== undefined)
+        return `Task ${id} is given back. It gets another attempt if it has one left.`;
       return isDone === true
         ? `Task ${id} is done.`
         : `Too late: task ${id} was handed out again. Tell the user what you did.`;

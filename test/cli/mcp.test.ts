@@ -295,7 +295,7 @@ test("tasks come from a list in Markdown or from gh, each once", slow, async () 
   await ann.call("add_tasks", { tasks: ["rename login"] });
   expect(await ann.call("next_task")).toMatch(/\nrename login$/);
   expect(await ann.call("next_task")).toMatch(/\n--search=label:ready \(u\/7\)$/);
-  expect(await ann.call("next_task")).toContain("No task is ready");
+  expect(await ann.call("next_task", { queue: null, wait: null })).toContain("No task is ready");
 });
 
 test("gh is not told to colour its JSON, and what else it prints is no bug of ours", slow, async () => {
