@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { ChangeWatch } from "./change-watch.ts";
+import { editMs } from "./edits.ts";
 import type { FileStamp, Worktree } from "./worktree.ts";
 
 async function watched() {
@@ -58,5 +59,23 @@ test("a shell that ended when git failed is not blamed for a file that may have 
   await end("ls");
   vi.advanceTimersByTime(100);
   files.set("a", { size: -1, changedMs: -1, isLink: false, isClean: false });
+  expect(await end("read")).toEqual(["a by undefined"]);
+});
+
+test("calls that run while the machine sleeps keep their changes", async () => {
+  const { watch, write, end } = await watched();
+  watch.begin("sed", "bob", undefined);
+  watch.begin("edit", "ann", ["a"]);
+  vi.setSystemTime(Date.now() + 100 * editMs);
+  write("a");
+  write("b");
+  expect(await end("sed")).toEqual(["b by bob"]);
+});
+
+test("a shell whose end is never reported is not blamed for ever", async () => {
+  const { watch, write, end } = await watched();
+  watch.begin("killed", "bob", undefined);
+  vi.advanceTimersByTime(editMs);
+  write("a");
   expect(await end("read")).toEqual(["a by undefined"]);
 });

@@ -1,10 +1,13 @@
 /** Finds the changes in a worktree that no edit tool has made, and who made them, if that is certain. */
+import { Timer } from "../platform/timer.ts";
 import { editMs } from "./edits.ts";
 import type { FileStamp, Worktree } from "./worktree.ts";
 
 /** File systems take their times from a clock that lags by up to one tick of the kernel. */
 const clockLagMs = 10;
 const notesMax = 10;
+/** A sleep of the machine adds at most this to a call's age. */
+const sleepMsMax = 30_000;
 
 interface ToolCall {
   readonly session: string;
@@ -14,6 +17,8 @@ interface ToolCall {
   untilMs: number;
   /** The areas of an edit tool. Undefined for a shell, which may change anything. */
   readonly areas: readonly string[] | undefined;
+  /** Drops it, because a host that was killed never reports its end. */
+  readonly timer: Timer;
 }
 
 export interface AreaEdit {
@@ -51,7 +56,9 @@ export class ChangeWatch {
   }
 
   begin(id: string, session: string, areas: ToolCall["areas"], sinceMs: number = Date.now()): void {
-    if (!this.#calls.has(id)) this.#calls.set(id, { session, sinceMs, untilMs: Infinity, areas });
+    if (this.#calls.has(id)) return;
+    const timer = new Timer(editMs, () => this.#drop(id), sleepMsMax);
+    this.#calls.set(id, { session, sinceMs, untilMs: Infinity, areas, timer });
   }
 
   /** Hosts don't report the end of a call that was denied or interrupted. */
@@ -66,7 +73,7 @@ export class ChangeWatch {
       const call = this.#calls.get(ended);
       // The next look finds its changes, and must not blame another session's shell for them.
       if (call !== undefined && this.#hasGitFailed) call.untilMs = endedMs;
-      else this.#calls.delete(ended);
+      else this.#drop(ended);
     };
     const look = this.#looking.then(async () => {
       // A later run of git has covered this call already. So hooks that queue up share one run.
@@ -74,7 +81,6 @@ export class ChangeWatch {
       this.#looksBegun += 1;
       const [before, beforeMs, nowMs] = [this.#seen, this.#seenAtMs, Date.now()];
       const now = await this.tree.changes(before);
-      this.#dropCalls(({ sinceMs, untilMs }) => Date.now() - (sinceMs || untilMs) > editMs);
       this.#hasGitFailed = now === undefined;
       if (now === undefined) return end();
       this.#seen = now;
@@ -110,7 +116,12 @@ export class ChangeWatch {
   }
 
   #dropCalls(isMeant: (call: ToolCall) => boolean): void {
-    for (const [id, call] of this.#calls) if (isMeant(call)) this.#calls.delete(id);
+    for (const [id, call] of this.#calls) if (isMeant(call)) this.#drop(id);
+  }
+
+  #drop(id: string): void {
+    this.#calls.get(id)?.timer.clear();
+    this.#calls.delete(id);
   }
 
   #changeOf(
