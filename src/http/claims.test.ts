@@ -4,7 +4,9 @@ import { expect, onTestFinished, test, vi } from "vitest";
 
 import { until } from "../../test/support/runtime.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
+import type { CheckedCall } from "../faces/options.ts";
 import { TableClient } from "../faces/table-client.ts";
+import { keep } from "./claims.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 async function runningAgent(): Promise<AgentByHttp> {
@@ -84,6 +86,28 @@ test.each(holdable)(
     expect(await heard(`${agent.url}${path}?ttl=300ms`, body, 1)).toEqual(["LEASE_LOST"]);
   },
 );
+
+test.each([
+  [5, "held"],
+  [Infinity, "LEASE_LOST"],
+])("after the machine slept, a stream whose renewal takes %d ms says %s", async (answerMs, said) => {
+  const held = { ttlMs: 300 };
+  const renew = async (_held: unknown, { timeoutMs }: CheckedCall): Promise<object> => {
+    vi.advanceTimersByTime(Math.min(answerMs, timeoutMs));
+    if (answerMs <= timeoutMs) return held;
+    throw notDone("TIMEOUT", "No answer in time.", "Try again.");
+  };
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const events = keep(async () => held, new AbortController().signal, renew)[Symbol.asyncIterator]();
+  await events.next();
+  const next = events.next().then(
+    () => "held",
+    (error: QuorateError) => error.code,
+  );
+  vi.advanceTimersByTime(60_000);
+  expect(await next).toBe(said);
+});
 
 test("a renewal fails if the claim gets a later grant while it is under way", async () => {
   const agent = await runningAgent();

@@ -136,6 +136,8 @@ export async function* keep<Held extends { readonly ttlMs: number }>(
     const pauseMs = isOld ? 0 : Math.min(ttlMs / 3, untilMs - performance.now());
     await sleep(Math.max(1, pauseMs), undefined, { signal });
     askedAtMs = performance.now();
+    // The group does not count a sleep of this machine, so it may still have the grant. Give it time to say so.
+    if (state === "held") untilMs = Math.max(untilMs, askedAtMs + ttlMs / 3);
     const call = { timeoutMs: Math.max(1, untilMs - askedAtMs), requestId: "", signal };
     try {
       state = (await renew(held, call)) === undefined ? "lost" : "held";
