@@ -108,11 +108,14 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     for (const pid of [worker.pid, leaving.pid, ...pids]) process.kill(pid, "SIGSTOP");
     await sleep(6500);
     // SIGTERM continues a paused command. It must not go on while the group has not confirmed its task.
-    leaving.child.kill("SIGCONT");
-    leaving.child.kill("SIGTERM");
-    await leaving.shows(/goes back/, 20_000).finally(() => {
+    try {
+      leaving.child.kill("SIGCONT");
+      await leaving.shows(/is paused/);
+      leaving.child.kill("SIGTERM");
+      await leaving.shows(/goes back/, 20_000);
+    } finally {
       for (const pid of [worker.pid, ...pids]) process.kill(pid, "SIGCONT");
-    });
+    }
     await worker.shows(/task \d+ had no other holder/);
     writeFileSync("done", "");
     expect(await worker.exited).toBe(0);
