@@ -100,19 +100,26 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     const { pids } = await place.up("--agents", "1");
     await place.json(["queue", "enqueue", "trainings", "model-7", "--attempts", "1"]);
     await place.json(["queue", "enqueue", "exports", "sales", "--attempts", "1"]);
+    await place.json(["queue", "enqueue", "reports", "sales", "--attempts", "1"]);
     const train = ["sh", "-c", "echo runs; until [ -e done ]; do sleep 0.2; done"];
     const worker = place.start(["queue", "work", "trainings", "--once", "--ttl", "6s", "--", ...train]);
     const stubborn = ["sh", "-c", "trap '' TERM; echo runs; exec sleep 100"];
     const leaving = place.start(["queue", "work", "exports", "--once", "--ttl", "6s", "--", ...stubborn]);
-    await Promise.all([worker.shows(/runs/), leaving.shows(/runs/)]);
-    for (const pid of [worker.pid, leaving.pid, ...pids]) process.kill(pid, "SIGSTOP");
+    const polite = ["sh", "-c", "trap 'exit 0' TERM; echo runs; sleep 100 & wait"];
+    const finishing = place.start(["queue", "work", "reports", "--ttl", "6s", "--", ...polite]);
+    await Promise.all([worker, leaving, finishing].map(async (each) => each.shows(/runs/)));
+    for (const pid of [worker.pid, leaving.pid, finishing.pid, ...pids]) process.kill(pid, "SIGSTOP");
     await sleep(6500);
     // SIGTERM continues a paused command. It must not go on while the group has not confirmed its task.
     try {
-      leaving.child.kill("SIGCONT");
-      await leaving.shows(/is paused/);
-      leaving.child.kill("SIGTERM");
+      for (const each of [leaving, finishing]) each.child.kill("SIGCONT");
+      for (const each of [leaving, finishing]) {
+        await each.shows(/is paused/);
+        each.child.kill("SIGTERM");
+      }
       await leaving.shows(/goes back/, 20_000);
+      // On a busy machine, SIGKILL may come before its command has ended.
+      await finishing.shows(/may do it again|goes back/, 20_000);
     } finally {
       for (const pid of [worker.pid, ...pids]) process.kill(pid, "SIGCONT");
     }
@@ -120,7 +127,9 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     writeFileSync("done", "");
     expect(await worker.exited).toBe(0);
     expect(await leaving.exited).toBe(137);
-    expect(await place.json(["queue"])).toMatchObject({ queues: [{ name: "exports", ready: 1, dead: 0 }] });
+    expect(await finishing.exited).toBe(0);
+    const queues = ["exports", "reports"].map((name) => ({ name, ready: 1, dead: 0 }));
+    expect(await place.json(["queue"])).toMatchObject({ queues });
   });
 
   test("S25: workers that are restarted use up no attempt", async () => {

@@ -69,7 +69,7 @@ export function queueWorkCommand(context: CommandContext): Command {
         // Its broken pipe may be our own output, and then all further tasks would fail, too. Write a line to find out: that
         // aborts `unread`.
         if (exitCode === brokenPipeExitCode && !context.json) out.line("");
-        if (task.signal.aborted && !context.interrupts.aborted)
+        if (task.signal.aborted && (exitCode === exitCodes.ok || !context.interrupts.aborted))
           err.line(`task ${id} expired while its command ran: another worker may do it again`);
         return exitCode;
       };
@@ -140,7 +140,9 @@ async function runFor(
     until: { signal: held.signal, graceMs: () => ttlMs / 20 },
     suspender: held.suspender,
   });
-  await held.settle(exitCode);
+  // After an interrupt, we don't wait for the group to confirm the task. That must not use up an attempt, even after a success.
+  if ((await held.settle(exitCode)) === "lost" && context.interrupts.aborted)
+    void (task as HeldTask<Json>).handBack();
   return exitCode;
 }
 
