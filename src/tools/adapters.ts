@@ -24,12 +24,12 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
   const has = (name: string): boolean => isRecord(tool) && typeof tool[name] === "function";
   // `execute`: `ai`, and the options of a tool of `@openai/agents`. `_call`: LangChain, where a class may have both.
   const names = ["execute", "_call"].filter(has);
-  // `invoke`: `@openai/agents`. That of a LangChain runnable takes other arguments.
-  if (names.length === 0 && has("invoke") && !("lc_runnable" in tool)) names.push("invoke");
+  // `invoke`: `@openai/agents`. That of a LangChain runnable takes other arguments, and Strands runs a tool without it.
+  if (names.length === 0 && has("invoke") && Reflect.get(tool, "type") === "function") names.push("invoke");
   if (names.length === 0)
     throw badOption(
       "This is not a tool that runs here.",
-      "Give what tool() of ai, langchain or @openai/agents returns, or an object with execute().",
+      "Give a tool of ai, langchain or @openai/agents, or wrap its function: once({ execute }, …).execute",
     );
   const own = Object.fromEntries(names.map((name) => [name, guardedMethod(tool, name, guard)]));
   return Object.create(Object.getPrototypeOf(tool) as object, {

@@ -81,6 +81,10 @@ test("a LangChain runnable is refused, not taken for a tool of @openai/agents", 
   expect(() => once({ lc_runnable: true, invoke: () => {} }, { key: () => "pay" })).toThrow("not a tool");
 });
 
+test("a tool of Strands is refused: its agent does not call `invoke`, so it would run unguarded", () => {
+  expect(() => once({ invoke: () => {}, stream: () => {} }, { key: () => "pay" })).toThrow("not a tool");
+});
+
 test("a tool whose result has no JSON is said to have run", async () => {
   await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
   const response: Record<string, unknown> = {};
@@ -198,7 +202,7 @@ test("if `look` fails, the model still hears that the tool may have taken effect
 
 test("a finished tool of @openai/agents gives the model the whole advice, however long the key", async () => {
   await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
-  const tool = { invoke: async (_context: null, _text: string): Promise<unknown> => 1n };
+  const tool = { type: "function", invoke: async (_context: null, _text: string): Promise<unknown> => 1n };
   const pay = once(tool, { key: () => "k".repeat(200), gates: group.state.gates });
   expect(await pay.invoke(null, "{}")).toMatch(/has run.*Don't try again/);
   expect(await pay.invoke(null, "{}")).toMatch(/may have taken effect.*Don't try again/);
