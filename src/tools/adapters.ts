@@ -78,11 +78,11 @@ function guardedMethod(tool: object, name: string, guard: Guard): Method {
   return Object.defineProperty(name === "invoke" ? byText : direct, "name", { value: method.name });
 }
 
-/** `ai` calls it `abortSignal`, the others `signal`. */
+/** `ai` calls it `abortSignal`, Strands `cancelSignal`, the others `signal`. */
 function signalIn(values: readonly unknown[]): AbortSignal | undefined {
   return values
     .filter(isRecord)
-    .map((options) => options["abortSignal"] ?? options["signal"])
+    .map((options) => options["abortSignal"] ?? options["cancelSignal"] ?? options["signal"])
     .find((signal) => signal instanceof AbortSignal);
 }
 

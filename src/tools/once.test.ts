@@ -95,7 +95,7 @@ test("a tool whose result has no JSON is said to have run", async () => {
   }
 });
 
-test.each(["abortSignal", "signal"])(
+test.each(["abortSignal", "cancelSignal", "signal"])(
   "a call stops waiting for approval at the framework's %s",
   async (name) => {
     await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
