@@ -1,6 +1,6 @@
 /** The MCP server: serves the tools over stdio, and releases all that the session holds once its model is gone. */
 import { randomUUID } from "node:crypto";
-import { toStandardJsonSchema } from "@valibot/to-json-schema";
+import { toJsonSchema } from "@valibot/to-json-schema";
 import * as v from "valibot";
 
 import type { Worktree } from "../coding/worktree.ts";
@@ -222,7 +222,10 @@ function schemaOf({ input }: Tool) {
         : issue.message;
     return { issues: [{ message: wellFormed(`${path.slice(0, 50)}: ${fault.slice(0, 200)}`) }] };
   };
-  return { "~standard": { ...toStandardJsonSchema(schema)["~standard"], validate } };
+  // Genkit fails at every call if `$schema` names the draft 2020-12, which is MCP's default anyway.
+  const { $schema: _, ...json } = toJsonSchema(schema, { target: "draft-2020-12", typeMode: "input" });
+  const jsonSchema = { input: () => json, output: () => json };
+  return { "~standard": { ...schema["~standard"], validate, jsonSchema } };
 }
 
 /** Resolves once the host is gone or `signal` aborts, and everything is released. */

@@ -72,7 +72,7 @@ test(
     // Less than 3,000 tokens, at three or more characters per token.
     expect(JSON.stringify(tools).length).toBeLessThan(3 * 3000);
     expect(JSON.stringify((await bob.client.listTools()).tools)).not.toContain("propertyNames");
-    expect(JSON.stringify(tools)).not.toContain('"additionalProperties":{}');
+    expect(JSON.stringify(tools)).not.toMatch(/"additionalProperties":\{\}|"\$schema"/);
 
     await ann.call("take_area", auth);
     const src = join(place.folder, "src");
