@@ -78,8 +78,9 @@ without the lease.`,
       });
       const end = await held.settle(exitCode);
       const hint = "The command may be half done, or may have run beside another holder.";
+      // After an interrupt, we don't wait for the group to confirm the lease. So it may still have one that we count as lost.
+      if (end !== "lost" || context.interrupts.aborted) await held.current.release();
       if (end === "lost") throw lostFailure(held.signal, hint);
-      await held.current.release();
       if (end === "interrupted")
         throw interruption("Interrupted while the command was paused.", hint, "unknown");
       const heldMs = Math.round(performance.now() - startedAtMs);

@@ -107,13 +107,15 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     const leaving = place.start(["queue", "work", "exports", "--once", "--ttl", "6s", "--", ...stubborn]);
     const polite = ["sh", "-c", "trap 'exit 0' TERM; echo runs; sleep 100 & wait"];
     const finishing = place.start(["queue", "work", "reports", "--ttl", "6s", "--", ...polite]);
-    await Promise.all([worker, leaving, finishing].map(async (each) => each.shows(/runs/)));
-    for (const pid of [worker.pid, leaving.pid, finishing.pid, ...pids]) process.kill(pid, "SIGSTOP");
+    const locking = place.start(["lock", "deploy", "--ttl", "6s", "--", ...polite]);
+    const all = [worker, leaving, finishing, locking];
+    await Promise.all(all.map(async (each) => each.shows(/runs/)));
+    for (const pid of [...all.map((each) => each.pid), ...pids]) process.kill(pid, "SIGSTOP");
     await sleep(6500);
     // SIGTERM continues a paused command. It must not go on while the group has not confirmed its task.
     try {
-      for (const each of [leaving, finishing]) each.child.kill("SIGCONT");
-      for (const each of [leaving, finishing]) {
+      for (const each of [leaving, finishing, locking]) each.child.kill("SIGCONT");
+      for (const each of [leaving, finishing, locking]) {
         await each.shows(/is paused/);
         each.child.kill("SIGTERM");
       }
@@ -130,6 +132,8 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     expect(await finishing.exited).toBe(0);
     const queues = ["exports", "reports"].map((name) => ({ name, ready: 1, dead: 0 }));
     expect(await place.json(["queue"])).toMatchObject({ queues });
+    expect(await locking.exited).not.toBe(0);
+    expect(await place.json(["leases"])).toEqual({ leases: [] });
   });
 
   test("S25: workers that are restarted use up no attempt", async () => {
