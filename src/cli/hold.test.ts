@@ -39,3 +39,23 @@ describe.skipIf(process.platform === "win32")("a command", () => {
     expect(await endAfter(events, exitCode)).toBe(end);
   });
 });
+
+test.each([
+  ["confirms", "held"],
+  ["does not confirm", "lost"],
+])("if we see the exit before the expiry, and the group %s the lease, it counts as %s", async (_, end) => {
+  const expiry = new AbortController();
+  let hasSlept = false;
+  const lease = {
+    // Like that of a real lease, it checks the clock.
+    get signal(): AbortSignal {
+      if (hasSlept) expiry.abort();
+      return expiry.signal;
+    },
+  };
+  const context = { interrupts: new AbortController().signal, remark: () => {} } as unknown as CommandContext;
+  const again = end === "held" ? { signal: new AbortController().signal } : undefined;
+  const hold = new Hold("deploy", lease, async () => again, context);
+  hasSlept = true;
+  expect(await hold.settle(0)).toBe(end);
+});

@@ -24,6 +24,8 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
   #asking: Promise<void> | undefined;
   /** Whether Ctrl-C or SIGTERM came while the command was paused. */
   #wasInterrupted = false;
+  /** The command has ended by itself, so we can ask the group without pausing it. */
+  #hasFinished = false;
 
   constructor(name: string, held: Held, regain: Regain<Held>, context: CommandContext) {
     this.#name = name;
@@ -46,8 +48,10 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
    */
   async settle(exitCode: number): Promise<"held" | "lost" | "interrupted"> {
     const { interrupts } = this.#context;
-    const { signal } = this.current;
     const isCutShort = interrupts.aborted && exitCode !== exitCodes.ok;
+    this.#hasFinished = !isCutShort;
+    // Reading the signal checks the clock, so it may abort here.
+    const { signal } = this.current;
     if (signal.aborted && !isCutShort) {
       await Promise.race([this.#asking, untilInterrupted(endsWithin(interrupts, confirmMsMax))]);
       if (this.current.signal.aborted) this.#lost.abort(signal.reason);
@@ -68,7 +72,7 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
   /** It has expired: suspends the command until we know whether another holder had it meanwhile. */
   async #ask(reason: unknown): Promise<void> {
     if (this.#ended.signal.aborted) return;
-    const again = this.suspender.suspend() ? await this.#regained() : undefined;
+    const again = this.#hasFinished || this.suspender.suspend() ? await this.#regained() : undefined;
     if (this.#ended.signal.aborted) return;
     if (again === undefined) {
       this.#lost.abort(reason);
