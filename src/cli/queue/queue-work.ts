@@ -71,6 +71,9 @@ export function queueWorkCommand(context: CommandContext): Command {
         if (exitCode === brokenPipeExitCode && !context.json) out.line("");
         if (task.signal.aborted && (exitCode === exitCodes.ok || !context.interrupts.aborted))
           err.line(`task ${id} expired while its command ran: another worker may do it again`);
+        // After an interrupt, `work` or closing the connection hands the task back, which uses up no attempt. But closing skips a
+        // task that a sleep has ended, and acknowledging it would use up one.
+        if (task.signal.aborted && context.interrupts.aborted) await (task as HeldTask<Json>).handBack();
         return exitCode;
       };
       if (options.once !== true) {
@@ -99,8 +102,6 @@ export function queueWorkCommand(context: CommandContext): Command {
       const exitCode = await run(task);
       if (exitCode === exitCodes.ok) await acknowledge(task);
       else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
-      // This uses up no attempt. Closing the connection waits for it, but would itself skip a task that a sleep has ended.
-      else void (task as HeldTask<Json>).handBack();
       return exitCode;
     },
   );
@@ -140,9 +141,7 @@ async function runFor(
     until: { signal: held.signal, graceMs: () => ttlMs / 20 },
     suspender: held.suspender,
   });
-  // After an interrupt, we don't wait for the group to confirm the task. That must not use up an attempt, even after a success.
-  if ((await held.settle(exitCode)) === "lost" && context.interrupts.aborted)
-    void (task as HeldTask<Json>).handBack();
+  await held.settle(exitCode);
   return exitCode;
 }
 
