@@ -209,7 +209,8 @@ function schemaOf({ input }: Tool) {
   const schema = v.strictObject(input);
   const validate = (sent: unknown) => {
     // Models send null for arguments that they mean to leave out.
-    const given = Object.fromEntries(Object.entries(sent as object).filter(([, value]) => value !== null));
+    const kept = Object.entries(sent as object).filter(([key, value]) => value !== null || !(key in input));
+    const given = Object.fromEntries(kept);
     const { success, output, issues } = v.safeParse(schema, given, { abortEarly: true });
     // The input as sent, plus defaults. Valibot's copy drops keys like `constructor`, which an approver must see.
     if (success) return { value: { ...output, ...given } };

@@ -82,6 +82,7 @@ test(
       [{ areas: ["../other"], intent: "x" }, "outside the project"],
       [{ areas: ["src/*.ts"], intent: "x" }, "name the folder"],
       [{ areas: ["a"], intent: "x".repeat(100_000) }, "intent"],
+      [{ areas: ["a"], intent: "x", area: null }, "area: No such argument"],
       [
         { areas: ["a"], intent: "x", holder: "claude-1" },
         "holder: No such argument. There are: areas, intent",
