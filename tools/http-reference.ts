@@ -50,7 +50,26 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 - Time alone wakes no stream and no request with \`from\`: an expiry or a deadline shows with the next command, or when \`wait\` is over.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
 - For shared values, the default of \`?group\` is \`shared\`.
-- A field with \`?\` may be absent.
+- A field with \`?\` may be absent. In a body, \`null\` does not stand for absent.
+
+## Defaults of HTTP clients
+
+- **Silent retries.** If a connection breaks before the answer, Java's \`HttpURLConnection\`, PHP's curl and wget send the request
+  again, even a POST. Ruby and Perl repeat a PUT. Without an \`Idempotency-Key\`, a task is then added twice. Without a \`claim\`, you
+  get 409 for a lock or gate that your first try holds. Go repeats any request that has an \`Idempotency-Key\`, so send none where
+  it is ignored: a counter would add twice.
+- **Locks by stream.** Ruby, Perl and wget also repeat a stream that breaks. That acquires a lost lock again, and the events go on
+  under a new token. So acquire the lock first, and give the stream its \`claim\` and \`token\`. Status 200 does not mean that you hold
+  it: wait for the first event.
+- **Spaces.** In a path, \`+\` is a plus. Java's \`URLEncoder\`, PHP's \`urlencode\` and Ruby's \`encode_www_form_component\` write it for a
+  space, so they name another lock than other clients do. Replace it with \`%20\`.
+- **Requests without a body.** Ruby, PowerShell, PHP's curl and BusyBox's wget may call them a form, and get 415. Send
+  \`Content-Type: application/json\` there, too.
+- **\`Accept\`.** You get a stream if it names \`text/event-stream\` at all. If a generated client lists every type, set it to
+  \`application/json\`. Otherwise the call never returns, and keeps its lock.
+- **PHP's \`fopen\`** holds events back unless you set \`protocol_version\` to 1.0.
+
+## Query parameters
 
 All requests take these in their query:
 `;
