@@ -121,9 +121,13 @@ describe("init and agent", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     await makeAgent(place, "a");
     const address = `127.0.0.1:${await freePort()}`;
-    await place.start(["agent", "--data", "a", "--listen", address]).shows(/leads in term/);
+    const agent = place.fork(["agent", "--data", "a", "--listen", address]);
+    await agent.shows(/leads in term/);
     expect(await place.json(["status", "--url", "--data", "a"])).toEqual({ url: `http://${address}` });
     expect((await place.json(["login", "ann", "--data", "a"]))["link"]).toContain(`http://${address}/`);
+    // A process manager stops it with SIGINT, and not through the channel.
+    expect(await agent.end("SIGINT")).toBe(0);
+    expect(agent.stdout).toContain(`a listens on ${address}`);
   });
 
   test("--election-timeout sets the timings of the agent's group", async () => {

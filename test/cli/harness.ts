@@ -3,7 +3,7 @@
  * processes that the test started, by process id. Commands that only query agents or read files run in the test's own process, through the
  * same `run` as `main.ts`, because starting a process takes longer than most of them.
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, fork, spawn, spawnSync } from "node:child_process";
 import {
   existsSync,
   mkdirSync,
@@ -171,6 +171,13 @@ export class Workplace implements AsyncDisposable {
       stdio: ["pipe", "pipe", "pipe"],
     });
     const running = new Running(child);
+    this.#running.push(running);
+    return running;
+  }
+
+  /** Starts a command with a channel to this process, as pm2 does. */
+  fork(args: readonly string[]): Running {
+    const running = new Running(fork(this.#program, args, { execArgv: [], silent: true }));
     this.#running.push(running);
     return running;
   }

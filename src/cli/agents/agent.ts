@@ -12,7 +12,7 @@ import { checkPlaces, type PlaceOptions } from "../../agent/agent-places.ts";
 import { type AgentOptions as RuntimeOptions, AgentRuntime } from "../../agent/agent.ts";
 import { type AgentAddress, type ClusterFile, keysIn } from "../../files/cluster-file.ts";
 import { stockMachines } from "../../platform/stock-machines.ts";
-import { type AgentReport, requestIn } from "../cluster/agent-process.ts";
+import { type AgentReport, parentVariable, requestIn } from "../cluster/agent-process.ts";
 import { readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, showStack, type ExitCode, exitCodes, usageFailure } from "../failure.ts";
@@ -116,14 +116,14 @@ export function agentCommand(context: CommandContext): Command {
 
 /** Runs an agent until it is told to stop. */
 export async function runAgent(options: AgentOptions, context: CommandContext): Promise<ExitCode> {
-  const parent = new Parent();
+  const parent = new Parent(context.interrupts);
   try {
     return await runFor(parent, options, context);
   } catch (error) {
-    if (!parent.isThere) throw error;
-    // The parent shows the error; the log gets one line.
     const failure = failureFrom(error);
     await parent.tell({ kind: "failed", failure });
+    if (!parent.isOurs) throw error;
+    // The parent shows the error; the log gets one line.
     context.printers.err.line(`${failure.code}: ${failure.message} ${failure.hint}`);
     showStack(error, context.printers.err, context.io.environment);
     return failure.exitCode;
@@ -170,7 +170,7 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
     },
   });
   await parent.tell({ kind: "listening", id, address: agent.address });
-  if (!parent.isThere) {
+  if (!parent.isOurs) {
     context.result({ id, address: agent.address, pid: process.pid }, [
       `${id} listens on ${agent.address}. Ctrl-C stops it.`,
     ]);
@@ -178,7 +178,7 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
   // A terminal sends Ctrl-C to every process, but SIGTERM means this one: `quorate down agent_2`.
   process.once("SIGTERM", () => ending.abort());
   const untilAsked = async () => {
-    // With a parent, the parent decides when to stop: the terminal's Ctrl-C reaches both, and the parent stops its agents in order.
+    // Our own parent decides when to stop: the terminal's Ctrl-C reaches both, and the parent stops its agents in order.
     if ((await parent.lastWord) === "stop") return;
     await untilInterrupted(context.interrupts);
   };
@@ -269,18 +269,16 @@ function placesOf(
   };
 }
 
-/** The process that started this one, if it opened a channel to us. */
+/** The process that started this one. */
 class Parent {
-  readonly isThere: boolean = process.connected === true;
-  /** `stop` also if the parent is gone without a message, `letGo` if there is no parent. */
+  /** Whether it is an `AgentProcess`. Others open a channel, too: pm2 does, and stops us with SIGINT. */
+  readonly isOurs: boolean = process.connected === true && process.env[parentVariable] !== undefined;
+  /** `stop` also if its channel closes, or at an interrupt if it is not ours. */
   readonly lastWord: Promise<"stop" | "letGo">;
 
-  constructor() {
+  constructor(interrupts: AbortSignal) {
     this.lastWord = new Promise((resolve) => {
-      if (!this.isThere) {
-        resolve("letGo");
-        return;
-      }
+      if (!this.isOurs) void untilInterrupted(interrupts).then(() => resolve("stop"));
       process.once("disconnect", () => resolve("stop"));
       process.on("message", (message: unknown) => {
         const request = requestIn(message);

@@ -42,6 +42,9 @@ export type AgentReport =
 /** `stop`: shut down cleanly. `letGo`: run on without a parent until a signal comes. `lie`: the tour's liar starts lying. */
 type ParentRequest = "stop" | "letGo" | "lie";
 
+/** Set in the environment of the agents that we start. */
+export const parentVariable = "QUORATE_PARENT";
+
 /** Undefined for messages of other programs that may have started this one. */
 export function requestIn(message: unknown): ParentRequest | undefined {
   const { kind } = Object(message) as { readonly kind?: ParentRequest };
@@ -153,7 +156,12 @@ export class AgentProcess {
     const child = spawn(
       process.execPath,
       [...agentNodeFlags, ...process.execArgv, program, ...command, "--data", this.dataFolder],
-      { stdio: ["ignore", log, log, "ipc", ...(detached ? covering(log) : [])], windowsHide: true, detached },
+      {
+        stdio: ["ignore", log, log, "ipc", ...(detached ? covering(log) : [])],
+        env: { ...process.env, [parentVariable]: "1" },
+        windowsHide: true,
+        detached,
+      },
     );
     closeSync(log);
     this.#child = child;
