@@ -123,6 +123,7 @@ const oddStarts: readonly (readonly [what: string, given: object, code: Code, sa
   ["null for the addresses to join", { join: null }, "BAD_OPTION", "addresses to join are null"],
   ["one address to join, not a list", { join: b.address }, "BAD_OPTION", 'addresses to join are "127'],
   ["a peer to join", { join: [b] }, "BAD_OPTION", "addresses to join is an object"],
+  ["a URL with a password to join", { join: ["etcd://a:b@c:1"] }, "BAD_OPTION", '"etcd://…@c:1" is not'],
   ["an invalid address to join", { join: ["b"] }, "BAD_OPTION", '"b" is not host:port'],
   ["an address to join beyond this machine", { join: ["10.0.0.2:7400"] }, "DENIED", "10.0.0.2"],
   ["an address to join at any free port", { join: ["127.0.0.1:0"] }, "BAD_OPTION", "port 0"],

@@ -18,6 +18,7 @@ describe("the description of an invalid value", () => {
   it.each<[unknown, string]>([
     ["text", '"text"'],
     ["x".repeat(61), `"${"x".repeat(60)}"…`],
+    [`postgres://ann:p@ss/${"w".repeat(60)}@127.0.0.1/db`, '"postgres://…@127.0.0.1/db"'],
     [-0.5, "-0.5"],
     [Number.NaN, "NaN"],
     [true, "true"],

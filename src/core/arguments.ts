@@ -84,8 +84,11 @@ export function badOption(message: string, hint: string, cause?: unknown): Quora
 /** Describes a rejected value of any type in a few words. */
 export function shown(value: unknown): string {
   switch (typeof value) {
-    case "string":
-      return value.length > 60 ? `${JSON.stringify(value.slice(0, 60))}…` : JSON.stringify(value);
+    case "string": {
+      // Errors end up in logs, and a database's URL in the wrong place has its password.
+      const text = value.replace(/^([^/]*:\/\/).*@/s, "$1…@");
+      return text.length > 60 ? `${JSON.stringify(text.slice(0, 60))}…` : JSON.stringify(text);
+    }
     case "bigint":
       return `${value}n`;
     case "symbol":

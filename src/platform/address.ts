@@ -26,7 +26,7 @@ export function parseAddress(address: string, what = "address"): HostPort {
   const port = Number(match?.[2]);
   if (host === undefined || port > 65_535 || (bracketed !== null && isIP(host) !== 6)) {
     throw badOption(
-      `The ${what} ${JSON.stringify(address)} is not host:port.`,
+      `The ${what} ${shown(address)} is not host:port.`,
       "Write it like 127.0.0.1:7400 or [::1]:7400.",
     );
   }
