@@ -29,7 +29,9 @@ export const agentSocketName = "agent.sock";
 export const socketPathBytesMax = 100;
 
 const descriptors = "/proc/self/fd";
-const hasDescriptorPaths = existsSync(descriptors);
+/** Under Node's permission model, even `existsSync` throws for a path that is not allowed. */
+const hasDescriptorPaths =
+  process.permission?.has("fs.read", descriptors) !== false && existsSync(descriptors);
 const pipePrefix = "\\\\";
 
 /** How the paths of short folders begin. The second is only for a `TMPDIR` that leaves no room, since `/tmp` may be read-only. */

@@ -2,12 +2,13 @@
  * Goal: every problem with an agent's folder or peers gives one clear message, a hint, a non-zero exit code, and no stack trace.
  * Method: folders made by `init`, then damaged by hand.
  */
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { freePort } from "../support/runtime.ts";
-import { type Finished, Workplace, allGone, leftBehind, takePort } from "./harness.ts";
+import { type Finished, Workplace, allGone, leftBehind, root, takePort } from "./harness.ts";
 
 /** Checks for one line that says what is wrong, one that says what to do, and no stack trace. */
 function expectClear(
@@ -30,6 +31,18 @@ async function makeAgent(
   const port = await freePort();
   await place.json(["init", "--id", id, "--listen", `127.0.0.1:${port}`, "--data", id, ...more]);
   return { port };
+}
+
+/** Throws unless a program can connect that may read only the package and its dependencies. */
+function connectWithFewPermissions(address: string): void {
+  const known = process.allowedNodeEnvironmentFlags;
+  const flags = [
+    known.has("--permission") ? "--permission" : "--experimental-permission",
+    ...(known.has("--allow-net") ? ["--allow-net"] : []),
+    ...[root, realpathSync(join(root, "node_modules"))].map((path) => `--allow-fs-read=${join(path, "*")}`),
+  ];
+  const program = `import("./dist/index.js").then((q) => q.connect({ agents: ["${address}"] })).then((host) => host.close())`;
+  execFileSync(process.execPath, [...flags, "-e", program], { cwd: root, stdio: "pipe" });
 }
 
 describe("init and agent", { timeout: 60_000 }, () => {
@@ -71,6 +84,7 @@ describe("init and agent", { timeout: 60_000 }, () => {
     await Promise.all(agents.map(async (agent) => agent.shows(/listens on 127\.0\.0\.1:\d+\. Ctrl-C/)));
     expect(await place.run(["put", "k", "7", "--agent", a])).toMatchObject({ code: 0 });
     expect(await place.run(["get", "k", "--agent", b])).toMatchObject({ code: 0, stdout: "7\n" });
+    connectWithFewPermissions(b);
     // Logs are JSON lines on stderr.
     const lines = agents[0]!.stderr.split("\n").slice(0, 2);
     expect(lines.map((line) => JSON.parse(line) as object)).toMatchObject([
