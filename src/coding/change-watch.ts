@@ -87,7 +87,9 @@ export class ChangeWatch {
       this.#seenAtMs = nowMs;
       const touched = [...now].filter(([path, stamp]) => {
         const old = before?.get(path);
-        return old?.size !== stamp.size || old.changedMs !== stamp.changedMs;
+        return (
+          old?.size !== stamp.size || (old.digest ?? old.changedMs) !== (stamp.digest ?? stamp.changedMs)
+        );
       });
       // A checkout or rebase after a commit rewrites files, but undoes nothing.
       const isAnyClean = touched.some(([, { isClean }]) => isClean);

@@ -1,11 +1,12 @@
 /** Goal: a file has one area, and counts as clean only if git would show its changes. Method: a real repository. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
 
+import { ChangeWatch } from "./change-watch.ts";
 import { Worktree } from "./worktree.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "quorate-worktree-"));
@@ -31,6 +32,19 @@ test("a file whose changes git does not show is never clean", async () => {
   expect([...clean]).toEqual(["plain", "absent"]);
 });
 
+test("a shell that writes a file back as it was has not changed it", async () => {
+  const watch = new ChangeWatch(new Worktree(cwd));
+  const changedBy = async (files: Record<string, string>): Promise<readonly string[]> => {
+    const found: string[] = [];
+    watch.begin("shell", "bob", undefined);
+    for (const [name, text] of Object.entries(files)) rewrite(name, text);
+    await watch.look("shell", async (all) => void found.push(...all.map(({ area }) => area)));
+    return found;
+  };
+  await changedBy({ same: "1", other: "1" });
+  expect(await changedBy({ same: "1", other: "2" })).toEqual(["other"]);
+});
+
 test("a process that stands still beyond git's time limit does not take changed files for clean", async () => {
   writeFileSync(join(cwd, "changed"), "1");
   // After this phase of the event loop, Node runs timers before it reads git's output.
@@ -39,3 +53,9 @@ test("a process that stands still beyond git's time limit does not take changed 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2010);
   expect((await changes)?.has("changed")).not.toBe(false);
 });
+
+/** Writes until the file's time has moved on. */
+function rewrite(name: string, text: string): void {
+  const changedMs = () => statSync(join(cwd, name), { throwIfNoEntry: false })?.ctimeMs;
+  for (const before = changedMs(); changedMs() === before;) writeFileSync(join(cwd, name), text);
+}

@@ -1,7 +1,8 @@
 /** One checkout of a project: the areas of its files, and what git says has changed. */
 import { execFile } from "node:child_process";
-import { existsSync, readlinkSync, statSync } from "node:fs";
-import { lstat } from "node:fs/promises";
+import { createHash } from "node:crypto";
+import { existsSync, readlinkSync, type Stats, statSync } from "node:fs";
+import { lstat, readFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { promisify } from "node:util";
 
@@ -15,6 +16,8 @@ import { limits } from "../core/limits.ts";
 const gitMsMax = 2000;
 /** With more changed files, checking each after every tool call would take too long. */
 const changesMax = 2000;
+/** We read at most this much of changed files after a tool call. The others are compared by their time. */
+const readBytesMax = 16_000_000;
 /** Links may form a circle. */
 const linksMax = 8;
 
@@ -24,6 +27,8 @@ const linked = /^worktree:[^/]+\/?/;
 export interface FileStamp {
   readonly size: number;
   readonly changedMs: number;
+  /** Of its content, if we have read it. Commit hooks and `git stash pop` write files back as they were. */
+  readonly digest?: string | undefined;
   readonly isLink: boolean;
   /** It no longer differs from the last commit. A commit leaves its size and time as they were; undoing a change does not. */
   readonly isClean: boolean;
@@ -107,13 +112,23 @@ export class Worktree {
     const cleaned = [...before].flatMap(([path, { isClean }]) =>
       isClean || differing.has(path) ? [] : path,
     );
+    let bytesLeft = readBytesMax;
+    const digestOf = async (path: string, { size, ctimeMs }: Stats): Promise<string | undefined> => {
+      const old = before.get(path);
+      if (old?.size === size && old.changedMs === ctimeMs) return old.digest;
+      if (size > bytesLeft) return undefined;
+      bytesLeft -= size;
+      const content = await readFile(join(this.root, path)).catch(() => undefined);
+      return content && createHash("sha256").update(content).digest("hex");
+    };
     // Git lists a folder only if it is a nested repository.
     const stamps = [...paths, ...cleaned]
       .filter((path) => !path.endsWith("/"))
       .map(async (path): Promise<[string, FileStamp]> => {
         const found = await lstat(join(this.root, path)).catch(() => undefined);
         const [isLink, isClean] = [found?.isSymbolicLink() === true, !differing.has(path)];
-        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, isLink, isClean }];
+        const digest = found?.isFile() ? await digestOf(path, found) : undefined;
+        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, digest, isLink, isClean }];
       });
     return new Map(await Promise.all(stamps));
   }
