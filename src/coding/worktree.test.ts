@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 
 import { ChangeWatch } from "./change-watch.ts";
 import { Worktree } from "./worktree.ts";
@@ -28,8 +28,25 @@ test("a file whose changes git does not show is never clean", async () => {
   git("commit", "-qm", "first");
   git("update-index", "--skip-worktree", "skipped");
   git("update-index", "--assume-unchanged", "assumed");
-  const clean = await new Worktree(cwd).cleanAmong([...files, ".git/config", "absent"]);
+  const clean = await new Worktree(cwd).cleanAmong([...files, ".git/config", "absent"], Date.now());
   expect([...clean]).toEqual(["plain", "absent"]);
+});
+
+test("a file whose changes were stashed since its edit is not clean", async () => {
+  const cleanSince = async (timeMs: number) => [
+    ...(await new Worktree(cwd).cleanAmong(["plain", "new", "absent"], timeMs)),
+  ];
+  const editedMs = Date.now() - 1000;
+  for (const name of ["plain", "new"]) writeFileSync(join(cwd, name), "2");
+  git("stash", "-u");
+  expect(await cleanSince(editedMs)).toEqual(["absent"]);
+  expect(await cleanSince(Date.now() + 2000)).toEqual(["plain", "new", "absent"]);
+  git("stash", "drop");
+  writeFileSync(join(cwd, "plain"), "3");
+  vi.stubEnv("GIT_SEQUENCE_EDITOR", "echo break >");
+  git("rebase", "-i", "--autostash", "HEAD");
+  expect(await cleanSince(editedMs)).toEqual(["new", "absent"]);
+  git("rebase", "--abort");
 });
 
 test("a shell that writes a file back as it was has not changed it", async () => {

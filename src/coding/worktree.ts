@@ -21,6 +21,9 @@ const readBytesMax = 16_000_000;
 /** Links may form a circle. */
 const linksMax = 8;
 
+/** The newest stash, its untracked files, and what an unfinished merge or rebase has put aside. */
+const stashes = ["refs/stash", "refs/stash^3", "MERGE_AUTOSTASH", "rebase-merge/autostash"];
+
 const linked = /^worktree:[^/]+\/?/;
 
 /** The size of a file, and when it was last changed, renamed or created. Both are -1 if it is deleted. */
@@ -73,8 +76,11 @@ export class Worktree {
       : plainArea(area);
   }
 
-  /** The areas whose files git shows as unchanged or committed. Not those that are ignored or in another worktree, or if git can't say. */
-  async cleanAmong(areas: readonly string[]): Promise<ReadonlySet<string>> {
+  /**
+   * The areas whose files git shows as unchanged or committed. Not those that are ignored, in another worktree or stashed since
+   * `editedMs`, or if git can't say.
+   */
+  async cleanAmong(areas: readonly string[], editedMs: number): Promise<ReadonlySet<string>> {
     const files = areas
       .filter((area) => area.startsWith(this.#prefix) && isPath(area.slice(this.#prefix.length)))
       .map((area) => {
@@ -86,10 +92,12 @@ export class Worktree {
     const clean = new Set<string>();
     for (const [root, those] of grouped(files, (file) => file.root)) {
       const paths = those.map(({ path }) => path);
+      const inStashes = ["--no-walk", "--ignore-missing", "-m", "--first-parent", ...stashes, "--", ...paths];
       // oxlint-disable-next-line no-await-in-loop -- one repository at a time
-      const [changed, listed] = await Promise.all([
+      const [changed, listed, stashed] = await Promise.all([
         gitStatus(root, ["--", ...paths]),
         git(root, ["ls-files", "-vz", "--", ...paths]),
+        filesOfCommits(root, Math.floor(editedMs / 1000), inStashes),
       ]);
       // If git spells a name differently, we can't tell which file it means.
       if (changed === undefined || !changed.every((path) => anyOverlap([path], paths))) continue;
@@ -97,7 +105,8 @@ export class Worktree {
       const isWatched = (path: string): boolean =>
         listed?.includes(`H ${path}`) === true || !existsSync(join(root, path));
       for (const { area, path } of those)
-        if (isWatched(path) && !anyOverlap([path], changed)) clean.add(area);
+        if (isWatched(path) && !anyOverlap([path], changed) && stashed?.includes(path) === false)
+          clean.add(area);
     }
     return clean;
   }
@@ -135,9 +144,9 @@ export class Worktree {
 
   /** The files of the commits that were made here after that time. Git counts whole seconds. */
   async committedAfter(timeMs: number): Promise<ReadonlySet<string>> {
-    const commits = ["log", "-g", "--grep-reflog=^commit", `--since=@${Math.ceil(timeMs / 1000)}`];
-    const files = ["--format=", "--name-only", "-z", "--no-renames", "--no-show-signature"];
-    return new Set(await git(this.root, [...commits, ...files]));
+    return new Set(
+      await filesOfCommits(this.root, Math.ceil(timeMs / 1000), ["-g", "--grep-reflog=^commit"]),
+    );
   }
 
   /** The latest time at which a missing file can have been deleted: that changes the folder around it. */
@@ -175,6 +184,15 @@ export function inAnyWorktree(area: string): string {
 async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly string[] | undefined> {
   const status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
   return (await git(cwd, [...status, ...more]))?.map((line) => line.slice(3));
+}
+
+async function filesOfCommits(
+  cwd: string,
+  sinceSeconds: number,
+  commits: readonly string[],
+): Promise<readonly string[] | undefined> {
+  const files = ["--format=", "--name-only", "-z", "--no-renames", "--no-show-signature"];
+  return git(cwd, ["log", `--since=@${sinceSeconds}`, ...files, ...commits]);
 }
 
 /** The lines of a command with `-z`. Undefined if it fails. */
