@@ -1,6 +1,6 @@
 /** Goal: a file has one area, and counts as clean only if git would show its changes. Method: a real repository. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
@@ -61,6 +61,26 @@ test("a shell that writes a file back as it was has not changed it", async () =>
   await changedBy({ same: "1", other: "1" });
   expect(await changedBy({ same: "1", other: "2" })).toEqual(["other"]);
 });
+
+test.skipIf(process.platform === "win32")(
+  "a slow git runs once, and its filter gets the whole file",
+  async () => {
+    const folder = join(cwd, "slow");
+    const [go, sizes, content] = [join(folder, ".git/go"), join(folder, ".git/sizes"), "1".repeat(1_000_000)];
+    git("init", "-q", folder);
+    writeFileSync(join(folder, "large"), content);
+    git("-C", folder, "add", "large");
+    writeFileSync(join(folder, ".gitattributes"), "large filter=slow");
+    const wait = "while [ -d .git ] && [ ! -e .git/go ]; do sleep 0.05; done";
+    git("-C", folder, "config", "filter.slow.clean", `echo run >> .git/sizes; ${wait}; wc -c >> .git/sizes`);
+    utimesSync(join(folder, "large"), 1, 1);
+    const tree = new Worktree(folder);
+    expect([await tree.changes(), await tree.changes()]).toEqual([undefined, undefined]);
+    writeFileSync(go, "");
+    await expect.poll(() => readFileSync(sizes, "utf8")).toMatch(/^run\s+1000000\n/);
+    await expect.poll(async () => tree.changes()).toBeDefined();
+  },
+);
 
 test("a process that stands still beyond git's time limit does not take changed files for clean", async () => {
   writeFileSync(join(cwd, "changed"), "1");

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readlinkSync, type Stats, statSync } from "node:fs";
 import { lstat, readFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import { nearestWith, type Project, projectAt, realPath, withParents } from "../client/project.ts";
@@ -12,8 +13,10 @@ import { grouped } from "../platform/grouped.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
 
-/** A hook must answer, so we give up on git after this time. */
+/** A hook must answer, so we stop waiting for git after this time. */
 const gitMsMax = 2000;
+/** We end git only if it hangs: Git LFS would keep the part of a large file that it has got, each time. */
+const hangMs = 600_000;
 /** With more changed files, checking each after every tool call would take too long. */
 const changesMax = 2000;
 /** We read at most this much of changed files after a tool call. The others are compared by their time. */
@@ -23,6 +26,9 @@ const linksMax = 8;
 
 /** The newest stash, its untracked files, and what an unfinished merge or rebase has put aside. */
 const stashes = ["refs/stash", "refs/stash^3", "MERGE_AUTOSTASH", "rebase-merge/autostash"];
+
+/** The runs of git that we no longer wait for, by folder and words. We don't start them again meanwhile. */
+const overdue = new Set<string>();
 
 const linked = /^worktree:[^/]+\/?/;
 
@@ -195,17 +201,22 @@ async function filesOfCommits(
   return git(cwd, ["log", `--since=@${sinceSeconds}`, ...files, ...commits]);
 }
 
-/** The lines of a command with `-z`. Undefined if it fails. */
+/** The lines of a command with `-z`. Undefined if it fails or is slow. */
 async function git(cwd: string, words: readonly string[]): Promise<readonly string[] | undefined> {
   // Take no lock, which could make a commit fail, and start no file system monitor.
   const quiet = ["--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor=false"];
   // If a git hook has started this process, these would name its repository.
   const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_INDEX_FILE: undefined };
+  const key = [cwd, ...words].join("\0");
+  if (overdue.has(key)) return undefined;
   try {
-    const run = promisify(execFile)("git", [...quiet, ...words], { cwd, env, timeout: gitMsMax });
-    const { stdout } = await run;
-    // If we stood still while git ended, the timeout drops its output, and Node still reports success.
-    return run.child.stdout?.readableEnded ? stdout.split("\0").slice(0, -1) : undefined;
+    const run = promisify(execFile)("git", [...quiet, ...words], { cwd, env, timeout: hangMs });
+    const ended = await Promise.race([run, sleep(gitMsMax, undefined, { ref: false })]);
+    if (ended === undefined) {
+      overdue.add(key);
+      void run.catch(() => {}).then(() => overdue.delete(key));
+    }
+    return ended?.stdout.split("\0").slice(0, -1);
   } catch {
     return undefined;
   }
