@@ -49,6 +49,30 @@ test("a file whose changes were stashed since its edit is not clean", async () =
   git("rebase", "--abort");
 });
 
+test("a file that was undone is not clean while a commit may be under way, but a committed one is", async () => {
+  const files = ["undone", "committed"];
+  for (const name of files) writeFileSync(join(cwd, name), "1");
+  git("add", ...files);
+  git("commit", "-qm", "second");
+  rewrite("undone", "2");
+  const editedMs = statSync(join(cwd, "undone")).ctimeMs;
+  const clean = async () => [...(await new Worktree(cwd).cleanAmong(files, editedMs))];
+  rewrite("undone", "1");
+  expect(await clean()).toEqual(files);
+  writeFileSync(join(cwd, ".git/index.lock"), "");
+  expect(await clean()).toEqual(["committed"]);
+  rmSync(join(cwd, ".git/index.lock"));
+  writeFileSync(join(cwd, "staged"), "1");
+  git("add", "staged");
+  expect(await clean()).toEqual(["committed"]);
+  git("commit", "-qm", "third");
+  expect(await clean()).toEqual(files);
+});
+
+test("a file with a blank name does not stand for its folder", () => {
+  expect([" ", "src/ "].map((path) => new Worktree(cwd).areaOf(path))).toEqual([undefined, undefined]);
+});
+
 test("a shell that writes a file back as it was has not changed it", async () => {
   const watch = new ChangeWatch(new Worktree(cwd));
   const changedBy = async (files: Record<string, string>): Promise<readonly string[]> => {

@@ -77,13 +77,15 @@ export class Worktree {
     const within = relative(this.root, file);
     const isOutside = within === ".." || within.startsWith(`..${sep}`) || isAbsolute(within);
     const area = this.#prefix + within;
-    return isOutside || area.includes("*") || Buffer.byteLength(area) > limits.nameBytesMax
+    // Names are trimmed, so a file named " " would stand for its whole folder.
+    const isUnnamed = /\*|(?:^|[/\\])\s+$/.test(area);
+    return isOutside || isUnnamed || Buffer.byteLength(area) > limits.nameBytesMax
       ? undefined
       : plainArea(area);
   }
 
   /**
-   * The areas whose files git shows as unchanged or committed. Not those that are ignored, in another worktree or stashed since
+   * The areas whose files git shows as unchanged or committed. Not those that are ignored, in another worktree or put aside since
    * `editedMs`, or if git can't say.
    */
   async cleanAmong(areas: readonly string[], editedMs: number): Promise<ReadonlySet<string>> {
@@ -98,12 +100,11 @@ export class Worktree {
     const clean = new Set<string>();
     for (const [root, those] of grouped(files, (file) => file.root)) {
       const paths = those.map(({ path }) => path);
-      const inStashes = ["--no-walk", "--ignore-missing", "-m", "--first-parent", ...stashes, "--", ...paths];
       // oxlint-disable-next-line no-await-in-loop -- one repository at a time
-      const [changed, listed, stashed] = await Promise.all([
+      const [changed, listed, aside] = await Promise.all([
         gitStatus(root, ["--", ...paths]),
         git(root, ["ls-files", "-vz", "--", ...paths]),
-        filesOfCommits(root, Math.floor(editedMs / 1000), inStashes),
+        putAside(root, paths, editedMs),
       ]);
       // If git spells a name differently, we can't tell which file it means.
       if (changed === undefined || !changed.every((path) => anyOverlap([path], paths))) continue;
@@ -111,8 +112,7 @@ export class Worktree {
       const isWatched = (path: string): boolean =>
         listed?.includes(`H ${path}`) === true || !existsSync(join(root, path));
       for (const { area, path } of those)
-        if (isWatched(path) && !anyOverlap([path], changed) && stashed?.includes(path) === false)
-          clean.add(area);
+        if (isWatched(path) && !anyOverlap([path], changed) && !aside.includes(path)) clean.add(area);
     }
     return clean;
   }
@@ -192,6 +192,20 @@ async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly
   return (await git(cwd, [...status, ...more]))?.map((line) => line.slice(3));
 }
 
+/** The paths whose changes may come back: from a stash, or at the end of a commit, while which `pre-commit` hides unstaged ones. */
+async function putAside(cwd: string, paths: readonly string[], sinceMs: number): Promise<readonly string[]> {
+  const inStashes = ["--no-walk", "--ignore-missing", "-m", "--first-parent", ...stashes, "--", ...paths];
+  const [stashed = paths, staged, [lock = ""] = []] = await Promise.all([
+    filesOfCommits(cwd, Math.floor(sinceMs / 1000), inStashes),
+    git(cwd, ["diff", "--cached", "--name-only", "-z"]),
+    git(cwd, ["rev-parse", "--git-path", "index.lock"]),
+  ]);
+  // `git commit FILE` stages in an index of its own, and locks the real one.
+  if (staged?.length === 0 && !existsSync(resolve(cwd, lock.trimEnd()))) return stashed;
+  const times = await Promise.all(paths.map(async (path) => lstat(join(cwd, path)).catch(() => undefined)));
+  return [...stashed, ...paths.filter((_, at) => (times[at]?.ctimeMs ?? 0) > sinceMs)];
+}
+
 async function filesOfCommits(
   cwd: string,
   sinceSeconds: number,
@@ -216,7 +230,7 @@ async function git(cwd: string, words: readonly string[]): Promise<readonly stri
       overdue.add(key);
       void run.catch(() => {}).then(() => overdue.delete(key));
     }
-    return ended?.stdout.split("\0").slice(0, -1);
+    return ended?.stdout.split("\0").filter(Boolean);
   } catch {
     return undefined;
   }
