@@ -1,4 +1,6 @@
+import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
+import { compiled } from "../../test/support/compiled.ts";
 import { nodeFaceClock, PassedTime } from "./face-clock.ts";
 
 describe("time that has passed", () => {
@@ -25,5 +27,14 @@ describe("time that has passed", () => {
     await new Promise((resolve) => setTimeout(resolve, 20));
     const [tookMs, tookPassedMs] = [nodeFaceClock.nowMs() - beforeMs, nodeFaceClock.passedMs() - passedMs];
     expect(Math.abs(tookPassedMs - tookMs)).toBeLessThan(1000);
+  });
+
+  test("is known in a sandbox of macOS, which forbids reading the uptime", { timeout: 30_000 }, () => {
+    const script = `Object.defineProperty(process, "platform", { value: "darwin" });
+      require("node:os").uptime = () => { throw new Error("uv_uptime returned EPERM"); };
+      import(require("node:url").pathToFileURL(process.argv[1]))
+        .then(({ nodeFaceClock }) => process.stdout.write(String(nodeFaceClock.passedMs())));`;
+    const file = compiled(new URL("face-clock.ts", import.meta.url));
+    expect(Number(execFileSync(process.execPath, ["--eval", script, file]))).toBeGreaterThan(0);
   });
 });

@@ -68,14 +68,18 @@ const updateMs = 1;
 /** A smaller difference may be a rounding error of the uptime. */
 const uptimeStepMs = process.platform === "linux" ? 50 : 1100;
 
-const passedTime = new PassedTime(
-  () => performance.now(),
-  () => uptime() * 1000,
-);
+/** On macOS the monotonic clock counts sleep, and `uptime` throws in the sandboxes of coding agents. */
+const passedTime =
+  process.platform === "darwin"
+    ? undefined
+    : new PassedTime(
+        () => performance.now(),
+        () => uptime() * 1000,
+      );
 
 export const nodeFaceClock: FaceClock = {
   nowMs: () => performance.now(),
-  passedMs: () => passedTime.nowMs(),
+  passedMs: () => passedTime?.nowMs() ?? performance.now(),
   after: (delayMs, task) => new Timer(delayMs, task),
   // If it is queued from a promise callback, it runs after all of them, so a hundred callers that wake up together form one
   // batch.
