@@ -44,6 +44,13 @@ test("an empty volume stays the same folder, and becomes private", () => {
   ]);
 });
 
+test("a folder that only the Finder has written to counts as empty", () => {
+  const path = temporaryFolder();
+  writeFileSync(join(path, ".DS_Store"), "");
+  create(path);
+  expect(readdirSync(path)).toContain("identity.json");
+});
+
 test.each([".", ".new-claim", ".new-chosen"])(
   "a creator leaves nothing if another has its entries in %s",
   (where) => {

@@ -29,9 +29,9 @@ const claimName = ".new-claim";
 /** The name of the draft that has won, while its entries move up. While it has entries, the folder is half made. */
 const chosenName = ".new-chosen";
 
-/** Whether an entry holds nobody's data: a draft, perhaps of a killed command, or what a new file system has. */
+/** Whether an entry holds nobody's data: a draft, perhaps of a killed command, what a new file system has, or what the Finder leaves. */
 export function isIgnored(name: string): boolean {
-  return /\.new-[0-9a-f]{8}$/.test(name) || [claimName, chosenName, "lost+found"].includes(name);
+  return /\.new-[0-9a-f]{8}$/.test(name) || [claimName, chosenName, "lost+found", ".DS_Store"].includes(name);
 }
 
 /** Whether there is nothing at `path`, or an empty folder. */
