@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { connect } from "node:net";
+import net, { connect, Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import timers from "node:timers/promises";
@@ -279,6 +279,59 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     expect(readdirSync(path).filter((name) => name.endsWith(".sock"))).toHaveLength(1);
     folder.close();
   });
+});
+
+describe("the lock of a folder on macOS", { timeout: 30_000 }, () => {
+  async function heldOnMac(): ReturnType<typeof heldFolder> {
+    // The kernel's id is read once, and must be the real one.
+    (await FolderLock.acquire(temporaryFolder())).release();
+    const held = await heldFolder();
+    changeOwner(held.path, { world: "", startedAt: "" });
+    const { platform } = process;
+    Object.defineProperty(process, "platform", { value: "darwin" });
+    onTestFinished(() => void Object.defineProperty(process, "platform", { value: platform }));
+    return held;
+  }
+
+  function failConnections(code: string): void {
+    const failing = vi
+      .spyOn(net, "connect")
+      .mockImplementation(() => new Socket().destroy(Object.assign(new Error(code), { code })));
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      failing.mockRestore();
+      syncBuiltinESMExports();
+    });
+  }
+
+  test("lets a signal reach its owner, and is free once that has ended", async () => {
+    const { path, holder: child } = await heldOnMac();
+    expect((await failure(async () => FolderLock.acquire(path))).hint).toContain(`kill ${child.pid}`);
+    const holder = await LockHolder.of(path);
+    expect(holder?.isInSight).toBe(true);
+    await holder?.signal("SIGKILL");
+    expect(await holder?.endsWithin(10_000, new AbortController().signal)).toBe(true);
+    (await FolderLock.acquire(path)).release();
+  });
+
+  test("stays with a living owner whose socket refuses, as a full one does", async () => {
+    const { path } = await heldOnMac();
+    failConnections("ECONNREFUSED");
+    // The owner no longer rewrites the file that we have changed.
+    const rewriting = setInterval(() => writeFileSync(join(path, "owner.1"), "{", { flag: "r+" }), 100);
+    onTestFinished(() => clearInterval(rewriting));
+    expect((await failure(async () => FolderLock.acquire(path))).code).toBe("DATA_LOCKED");
+  });
+
+  test.each(["EINVAL", "ENOTSOCK"])(
+    "is free after kill -9 if the socket's long path gives %s",
+    async (code) => {
+      const { path, holder } = await heldOnMac();
+      await holder.kill("SIGKILL");
+      failConnections(code);
+      expect(await lockHolder(path)).toBeUndefined();
+    },
+  );
 });
 
 describe("a socket's path", () => {

@@ -4,7 +4,7 @@
  * The owner is named in the file `owner.N` with the highest N. It holds the lock as long as one of these is true:
  *
  * 1. Its socket in the folder accepts connections. This works through any path, mount or container of the same kernel, even
- *    while the owner is stopped. If the socket refuses, the process has ended.
+ *    while the owner is stopped. If the socket refuses, the process has ended; on macOS, only if its id is gone too.
  * 2. The socket's file is gone, but the process is visible from here and has this folder open.
  * 3. The owner's file is being rewritten. Processes under another kernel (a Mac and its containers, machines that share a
  *    network folder) have no other sign of life. Owners rewrite the file every second; after ten seconds without it the
@@ -36,6 +36,7 @@ import { basename, join, resolve as absolute } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
+import { processExists } from "../platform/process-exists.ts";
 import { denied, isDenial } from "./access.ts";
 import { syncFolderStrictly, writeSynced } from "./durable-file.ts";
 import {
@@ -43,6 +44,7 @@ import {
   hasOpen,
   hasLocalPid,
   isEnding,
+  isFromMac,
   isSameKernel,
   isRunning,
   isSilent,
@@ -71,6 +73,9 @@ const endingMsMax = 10_000;
 
 /** Called after each check. If the lock is lost, it gets the reason, and this is the last call. */
 export type OnLockChecked = (loss: QuorateError | undefined) => void;
+
+/** `inSight`: its process id is valid here. */
+type Presence = "inSight" | "hidden";
 
 export class FolderLock {
   readonly #folder: string;
@@ -195,15 +200,18 @@ export class LockHolder {
   readonly #folder: string;
   readonly #number: number;
   readonly #owner: Owner;
+  /** Whether its process id is valid here. In another container it may be a different process. */
+  readonly isInSight: boolean;
   /** How the user can free the folder. */
   readonly remedy: string;
 
-  private constructor(folder: string, number: number, owner: Owner) {
+  private constructor(folder: string, number: number, owner: Owner, presence: Presence) {
     this.pid = owner.pid;
     this.#folder = folder;
     this.#number = number;
     this.#owner = owner;
-    this.remedy = remedyFor(folder, number, owner);
+    this.isInSight = presence === "inSight";
+    this.remedy = remedyFor(folder, number, owner, presence);
   }
 
   /** Undefined if the lock of `folder` is free. Rejects with `DENIED` if this user can't read the lock. */
@@ -211,22 +219,17 @@ export class LockHolder {
     try {
       const number = newestIn(folder);
       const owner = readOwner(folder, number);
-      const isHeld = owner !== undefined && (await isHeldBy(folder, number, owner, quickCheckMs));
-      return isHeld ? new LockHolder(folder, number, owner) : undefined;
+      const presence = owner && (await presenceOf(folder, number, owner, quickCheckMs));
+      return presence && new LockHolder(folder, number, owner, presence);
     } catch (error) {
       throw isDenial(error) ? denied((error as NodeJS.ErrnoException).path ?? folder, error) : error;
     }
   }
 
-  /** Whether its process id is valid here. In another container it may be a different process. */
-  get isInSight(): boolean {
-    return hasLocalPid(this.#owner);
-  }
-
   async isAlive(): Promise<boolean> {
     // The process may continue for a moment after it released the lock.
-    if (this.isInSight) return isRunning(this.#owner);
-    return isHeldBy(this.#folder, this.#number, this.#owner, quickCheckMs);
+    if (this.isInSight) return hasLocalPid(this.#owner) ? isRunning(this.#owner) : processExists(this.pid);
+    return (await presenceOf(this.#folder, this.#number, this.#owner, quickCheckMs)) !== undefined;
   }
 
   /** Waits for the process to end. False after the timeout, or if `signal` aborts. */
@@ -262,8 +265,11 @@ async function findFree(folder: string): Promise<number> {
     const number = newestIn(folder);
     const owner = readOwner(folder, number);
     if (owner === undefined) await refuseIfSocketAccepts(folder);
-    else if (await isHeldBy(folder, number, owner, silentMsMax)) throw locked(folder, number, owner);
-    else await untilEnded(owner);
+    else {
+      const presence = await presenceOf(folder, number, owner, silentMsMax);
+      if (presence !== undefined) throw locked(folder, number, owner, presence);
+      await untilEnded(owner);
+    }
     return number;
   } catch (error) {
     throw isDenial(error) ? hidden(folder, error) : error;
@@ -277,20 +283,26 @@ async function untilEnded(owner: Owner): Promise<void> {
   while (isEnding(owner) && performance.now() < endsAtMs) await setTimeout(pollMs);
 }
 
-/** `waitMs`: how long to wait for a rewrite if there is no other evidence. */
-async function isHeldBy(folder: string, number: number, owner: Owner, waitMs: number): Promise<boolean> {
-  if (owner.released) return false;
+/** Undefined if the owner no longer holds the lock. `waitMs`: how long to wait for a rewrite if there is no other evidence. */
+async function presenceOf(
+  folder: string,
+  number: number,
+  owner: Owner,
+  waitMs: number,
+): Promise<Presence | undefined> {
+  if (owner.released) return undefined;
   // The socket of an ending process may still accept connections for a moment.
-  if (hasLocalPid(owner) && !isRunning(owner)) return false;
+  if (hasLocalPid(owner) && !isRunning(owner)) return undefined;
   const answer = await probeSocket(folder, basename(owner.socket));
-  if (answer === "open") return true;
-  if (hasLocalPid(owner)) return hasOpen(owner, folder);
+  if (hasLocalPid(owner)) return answer === "open" || hasOpen(owner, folder) ? "inSight" : undefined;
+  if (answer === "open") return isFromMac(owner) ? "inSight" : "hidden";
   if (isSameKernel(owner)) {
-    if (answer === "shut") return false;
+    // On macOS a socket also refuses while 128 connections wait for its busy process.
+    if (isFromMac(owner) ? !processExists(owner.pid) : answer === "shut") return undefined;
     // Earlier programs don't rewrite the file, so silence proves nothing.
-    if (owner.kernel === undefined) return true;
+    if (owner.kernel === undefined) return "hidden";
   }
-  return !(await isSilent(folder, number, waitMs));
+  return (await isSilent(folder, number, waitMs)) ? undefined : "hidden";
 }
 
 /**
@@ -379,15 +391,15 @@ function taken(folder: string): QuorateError {
   );
 }
 
-function locked(folder: string, number: number, owner: Owner): QuorateError {
-  const where = hasLocalPid(owner) || owner.host === undefined ? "" : ` on ${owner.host}`;
-  return lockedBy(folder, `process ${owner.pid}${where}`, remedyFor(folder, number, owner));
+function locked(folder: string, number: number, owner: Owner, presence: Presence): QuorateError {
+  const where = presence === "inSight" || owner.host === undefined ? "" : ` on ${owner.host}`;
+  return lockedBy(folder, `process ${owner.pid}${where}`, remedyFor(folder, number, owner, presence));
 }
 
-function remedyFor(folder: string, number: number, owner: Owner): string {
-  if (hasLocalPid(owner) && owner.pid === process.pid)
+function remedyFor(folder: string, number: number, owner: Owner, presence: Presence): string {
+  if (presence === "inSight" && owner.pid === process.pid)
     return "That is this process: use what it has opened there, or close that first. Hot reload runs a module twice.";
-  if (hasLocalPid(owner))
+  if (presence === "inSight")
     return `Stop that process first (kill ${owner.pid}), or give this agent a folder of its own.`;
   const where = isSameKernel(owner) ? "on this machine, in or outside of a container" : "on another machine";
   const files = [ownerPath(folder, number), join(folder, basename(owner.socket))].map(shellQuoted);

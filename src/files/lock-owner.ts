@@ -81,6 +81,14 @@ export function hasLocalPid({ world }: Owner): boolean {
   return world !== "" && world === currentPidNamespace();
 }
 
+/**
+ * Whether both we and the owner run on macOS, which has no pid namespaces and no `/proc`. An open socket then proves that the
+ * process id is the owner's. We don't ask `ps`, which the sandboxes of coding agents forbid.
+ */
+export function isFromMac({ world }: Owner): boolean {
+  return process.platform === "darwin" && world === "";
+}
+
 /** Whether we could connect to the owner's socket. */
 export function isSameKernel({ kernel, world }: Owner): boolean {
   return (kernel ?? world.split(" ")[0]) === currentKernel();
@@ -184,7 +192,10 @@ function currentKernel(): string {
 function findKernel(): string {
   try {
     return process.platform === "darwin"
-      ? execFileSync("/usr/sbin/sysctl", ["-n", "kern.bootsessionuuid"], { encoding: "utf8" }).trim()
+      ? execFileSync("/usr/sbin/sysctl", ["-n", "kern.bootsessionuuid"], {
+          encoding: "utf8",
+          stdio: "pipe",
+        }).trim()
       : bootId();
   } catch {
     return hostname();

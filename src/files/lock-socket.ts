@@ -57,7 +57,7 @@ export class LockSocket {
   }
 }
 
-/** Connects to the socket. `shut`: its process has ended. `gone`: the file is missing, which may have other reasons. */
+/** Connects to the socket. `shut`: it refuses. `gone`: the file is missing, which may have other reasons. */
 export async function probeSocket(folder: string, name: string): Promise<"open" | "shut" | "gone"> {
   let socket: Socket | undefined;
   try {
@@ -68,7 +68,8 @@ export async function probeSocket(folder: string, name: string): Promise<"open" 
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ECONNREFUSED" || (code === "ENOENT" && process.platform === "win32")) return "shut";
     // Other errors count as open: a missing permission proves nothing, and a full queue means that the process is stopped.
-    return code === "ENOENT" ? "gone" : "open";
+    // Without `/proc`, a path that is too long gives EINVAL, or ENOTSOCK where Node cuts it short.
+    return ["ENOENT", "EINVAL", "ENOTSOCK"].includes(code ?? "") ? "gone" : "open";
   } finally {
     socket?.destroy();
   }
