@@ -361,6 +361,13 @@ describe("a socket's path", () => {
     expect(leftIn(path)).toEqual(["owner.1"]);
   });
 
+  test("follows the pointer file of an owner that used a longer path to the folder", () => {
+    const path = temporaryFolder();
+    const elsewhere = join(tmpdir(), `quorate-${statSync(path, { bigint: true }).ino}-abcdef`, "agent.sock");
+    writeFileSync(join(path, "agent.sock.path"), elsewhere);
+    expect(findSocketPath(path, "agent.sock")).toBe(elsewhere);
+  });
+
   test("ignores a pointer file that was copied with the folder", () => {
     const path = join(temporaryFolder(), "x".repeat(120));
     mkdirSync(path);

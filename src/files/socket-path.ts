@@ -95,7 +95,8 @@ function makeShortPath(folder: string, name: string): string {
 /** The path of the socket `name` of `folder`, which may not exist. */
 export function findSocketPath(folder: string, name: string): string {
   const direct = directPath(folder, name);
-  if (fits(direct) || (hasDescriptorPaths && existsSync(direct))) return direct;
+  // Its owner may have used a longer path to the folder, like `/private/tmp` for `/tmp`.
+  if ((fits(direct) || hasDescriptorPaths) && socketExists(direct)) return direct;
   const elsewhere = readPointer(folder, name);
   if (elsewhere === undefined) return direct;
   const inode = inodeServedBy(elsewhere);
