@@ -185,6 +185,10 @@ addEventListener("hashchange", () => {
   set({ failure: "" });
   void refresh();
 });
+// A held Enter would open a dialog, and then confirm it from its first field.
+addEventListener("keydown", (event) => {
+  if (event.repeat && event.key === "Enter") event.preventDefault();
+});
 addEventListener("online", () => void refresh());
 document.addEventListener("visibilitychange", () => {
   // After a sleep the data is old, and the agent may not answer.

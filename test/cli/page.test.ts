@@ -166,6 +166,14 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     });
     const outcomes = await Promise.all(["one", "size", "rank"].map(async (name) => motions.outcome(name)));
     expect(outcomes).toMatchObject([{ choice: markup }, { value: 7 }, { choice: "y" }]);
+    await page.getByRole("button", { name: `It has run ${markup}` }).focus();
+    await page.keyboard.down("Enter");
+    await page.locator("dialog .yes:enabled").waitFor();
+    // The key is still down, so this is a repeat.
+    await page.keyboard.down("Enter");
+    await page.keyboard.up("Enter");
+    expect(await page.getByRole("button", { name: "Yes, it has run" }).count()).toBe(1);
+    await press(page, "Cancel");
     await answer(`It has run ${markup}`, "Yes, it has run");
     expect(await gates.get(markup)).toMatchObject({ kind: "ran", resolvedBy: "ann" });
     await answer(`Retry task ${dead} of mail`, "Yes, retry");
