@@ -172,7 +172,8 @@ onChange(() => {
   if (state.question !== undefined && !modal.open) {
     modal.showModal();
     // The browser would scroll to the first button, and so past what is asked.
-    (modal.querySelector("input") ?? modal.querySelector("h2"))?.focus();
+    const first = modal.querySelector("input, select") ?? modal.querySelector("h2");
+    /** @type {HTMLElement} */ (first).focus();
     modal.scrollTop = 0;
   }
   if (state.question !== undefined || !modal.open) return;

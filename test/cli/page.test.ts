@@ -161,6 +161,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await answer("Vote one", "Cast my ballot", async () => page.getByRole("radio", { name: markup }).check());
     await answer("Vote size", "Cast my ballot", async () => page.getByRole("spinbutton").fill("7"));
     await answer("Vote rank", "Cast my ballot", async () => {
+      expect(await page.locator(":focus").getAttribute("name")).toBe("place");
       await page.getByRole("combobox", { name: "y" }).selectOption("Place 1");
       await page.getByRole("combobox", { name: "x" }).selectOption("Place 2");
     });
