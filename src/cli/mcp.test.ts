@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { expect, onTestFinished, test, vi } from "vitest";
 
-import { realPath } from "../client/project.ts";
+import { realPath } from "../files/access.ts";
 import { requireProject } from "./mcp.ts";
 
 const here = realPath(process.cwd());

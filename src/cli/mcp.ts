@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { findDataFolder } from "../client/find-socket.ts";
-import { realPath } from "../client/project.ts";
+import { realPath } from "../files/access.ts";
 import { Worktree } from "../coding/worktree.ts";
 import { thrownMessage } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";

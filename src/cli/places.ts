@@ -5,7 +5,7 @@ import { basename, dirname, relative } from "node:path";
 import { QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { dialAddress, formatAddress, isLoopback, requireReach } from "../platform/address.ts";
-import { agentSocketName, findSocketPath } from "../files/socket-path.ts";
+import { agentSocketName, findSocketPath, hasSocket } from "../files/socket-path.ts";
 import {
   credentialsIn,
   dataFolderName,
@@ -169,7 +169,6 @@ export function placeOf(
 ): AgentPlace {
   if (isElsewhere === true) return { ...remotePlace(id, address, credentials), listedBy: cluster };
   const target = findSocketPath(dataFolder, agentSocketName);
-  // On Windows, named pipes are not files, so we only find out by connecting.
-  const isLikely = process.platform === "win32" || existsSync(target);
+  const isLikely = hasSocket(dataFolder, agentSocketName);
   return { id, address, target, credentials, isLikely, dataFolder, note: lost?.message ?? "" };
 }

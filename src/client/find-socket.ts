@@ -5,7 +5,7 @@ import { notDone, QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { allowed, isLinkToFolder, isPresent } from "../files/access.ts";
 import { isIgnored } from "../files/new-folder.ts";
-import { agentSocketName, findSocketPath, socketExists } from "../files/socket-path.ts";
+import { agentSocketName, findSocketPath, hasSocket } from "../files/socket-path.ts";
 import { Credentials, credentialsFileName } from "../net/tls/credentials.ts";
 import { projectAt, withParents } from "./project.ts";
 import { isDatabaseUrl } from "../database/url.ts";
@@ -120,8 +120,8 @@ export function credentialsIn(folder: string): Credentials | undefined {
 /** The sockets in this folder and its direct subfolders. Empty if it is missing or unreadable. */
 export function agentSocketsIn(folder: string): readonly string[] {
   return placesIn(folder)
-    .map((place) => findSocketPath(place, agentSocketName))
-    .filter(socketExists);
+    .filter((place) => hasSocket(place, agentSocketName))
+    .map((place) => findSocketPath(place, agentSocketName));
 }
 
 /** Where agents' data may be: the folder itself, and those in it. */

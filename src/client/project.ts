@@ -2,8 +2,9 @@
  * The project that a folder belongs to: its git repository, or else the nearest folder with a `package.json`. A submodule
  * belongs to the repository around it. Reads git's own files, so it works without git.
  */
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
+import { realPath } from "../files/access.ts";
 
 export interface Project {
   readonly root: string;
@@ -75,14 +76,5 @@ function linkOf(folder: string): { readonly main: string; readonly worktree: str
     return { main, worktree: basename(own) };
   } catch {
     return undefined;
-  }
-}
-
-/** Resolves symbolic links in the part of the path that exists. */
-export function realPath(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch {
-    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
   }
 }

@@ -7,8 +7,9 @@ import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { nearestWith, type Project, projectAt, realPath, withParents } from "../client/project.ts";
+import { nearestWith, type Project, projectAt, withParents } from "../client/project.ts";
 import { dataFolderName } from "../client/find-socket.ts";
+import { realPath } from "../files/access.ts";
 import { grouped } from "../platform/grouped.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";

@@ -2,9 +2,9 @@
  * An unreadable file must not be mistaken for a missing one. So these checks have three results: present, missing, or a
  * `DENIED` error that names the inaccessible path, its owner and a remedy.
  */
-import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { constants, userInfo } from "node:os";
-import { dirname, join, resolve, sep } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 
@@ -147,4 +147,13 @@ function nameOf(uid: number): string {
 
 export function isLinkToFolder(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true && existsSync(`${path}/.`);
+}
+
+/** Resolves symbolic links in the part of the path that exists. */
+export function realPath(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch {
+    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
+  }
 }

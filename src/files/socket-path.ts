@@ -2,7 +2,9 @@
  * Finds paths for sockets in a data folder. The socket is in the folder itself, so that it can be found through any path to
  * it. But a socket's path is limited to about 100 bytes. For longer ones, Linux can use an open descriptor of the folder. On
  * other systems the socket is in a short folder below the temporary one, and a pointer file in the data folder has its path.
+ * Windows has named pipes instead, which are no files. There, an empty file stands for the socket.
  */
+import { createHash } from "node:crypto";
 import {
   closeSync,
   existsSync,
@@ -20,6 +22,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { realPath } from "./access.ts";
 import { hasOpen, hasLocalPid, newestIn, readOwner } from "./lock-owner.ts";
 
 /** The agent's Unix socket, in its data folder. */
@@ -32,7 +35,7 @@ const descriptors = "/proc/self/fd";
 /** Under Node's permission model, even `existsSync` throws for a path that is not allowed. */
 const hasDescriptorPaths =
   process.permission?.has("fs.read", descriptors) !== false && existsSync(descriptors);
-const pipePrefix = "\\\\";
+const pipePrefix = "\\\\.\\pipe\\";
 
 /** How the paths of short folders begin. The second is only for a `TMPDIR` that leaves no room, since `/tmp` may be read-only. */
 function shortFolders(): readonly [usual: string, spare: string] {
@@ -61,6 +64,7 @@ export function throughShortPath<T>(path: string, use: (short: string) => T): T 
 export function prepareSocketPath(folder: string, name: string): string {
   const direct = directPath(folder, name);
   removeFiles(folder, name);
+  if (direct.startsWith(pipePrefix)) writeFileSync(join(folder, name), "");
   return fits(direct) || hasDescriptorPaths ? direct : makeShortPath(folder, name);
 }
 
@@ -104,7 +108,13 @@ export function findSocketPath(folder: string, name: string): string {
   return isOwn ? elsewhere : direct;
 }
 
-/** Whether the socket's file exists. Named pipes of Windows are not visible as files, so there only connecting can tell. */
+/** Whether a process listens on the socket `name` of `folder`, or did so until it was killed. */
+export function hasSocket(folder: string, name: string): boolean {
+  const path = findSocketPath(folder, name);
+  return existsSync(path.startsWith(pipePrefix) ? join(folder, name) : path);
+}
+
+/** Whether a socket that we listen on is still there. Nobody can delete a named pipe. */
 export function socketExists(path: string): boolean {
   return path.startsWith(pipePrefix) || existsSync(path);
 }
@@ -119,8 +129,7 @@ export function removeSocket(folder: string, name: string): void {
 }
 
 function removeFiles(folder: string, name: string): void {
-  const direct = directPath(folder, name);
-  if (!direct.startsWith(pipePrefix)) rmSync(direct, { force: true });
+  rmSync(join(resolve(folder), name), { force: true });
   const elsewhere = readPointer(folder, name);
   if (elsewhere === undefined) return;
   rmSync(pointerPath(folder, name), { force: true });
@@ -137,10 +146,10 @@ function removeFiles(folder: string, name: string): void {
 }
 
 function directPath(folder: string, name: string): string {
-  const path = join(resolve(folder), name);
-  return process.platform === "win32"
-    ? `${pipePrefix}.\\pipe\\${path.replaceAll(/[^a-zA-Z0-9._-]/g, "-")}`
-    : path;
+  if (process.platform !== "win32") return join(resolve(folder), name);
+  // All pipes of a machine share one name space. The hash is short, and the same for links and other spellings.
+  const hash = createHash("sha256").update(realPath(resolve(folder)));
+  return `${pipePrefix}quorate-${hash.digest("hex").slice(0, 32)}-${name}`;
 }
 
 function pointerPath(folder: string, name: string): string {

@@ -15,6 +15,13 @@ export function temporaryFolder(): string {
   return path;
 }
 
+/** Until the end of the test, our code takes its branches for this system. Node itself does not. */
+export function pretendPlatform(platform: NodeJS.Platform): void {
+  const real = process.platform;
+  Object.defineProperty(process, "platform", { value: platform });
+  onTestFinished(() => void Object.defineProperty(process, "platform", { value: real }));
+}
+
 /** Removes a folder in which agents may still create files. Node 20's `rmSync` does not look for new files when it retries. */
 export async function removeInUse(folder: string): Promise<void> {
   await rm(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 1 });

@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { readGroupsToJoin } from "../../agent/groups-to-join.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import { agentSocketName, findSocketPath } from "../../files/socket-path.ts";
+import { agentSocketName, findSocketPath, hasSocket } from "../../files/socket-path.ts";
 import { readIdentity, readKey } from "../../files/data-folder.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
@@ -203,7 +203,7 @@ async function checkProcess(
   if (movedTo === undefined) explainRunning(found, place, holder, listener);
   else found.fine(`process ${holder} runs it, and others reach it, at ${movedTo}`);
   const socket = findSocketPath(dataFolder, agentSocketName);
-  if (process.platform === "win32" || existsSync(socket)) return;
+  if (hasSocket(dataFolder, agentSocketName)) return;
   found.problem(
     `process ${holder} runs it, but its socket ${socket} is gone`,
     "Commands that look for the agent in its folder can't find it: restart it. No decision is lost.",
