@@ -18,7 +18,7 @@ import { dirname, join } from "node:path";
 import timers from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../test/support/child.ts";
-import { failure, temporaryFolder, until } from "../../test/support/runtime.ts";
+import { failure, pretendPlatform, temporaryFolder, until } from "../../test/support/runtime.ts";
 import { createDataFolder, DataFolder } from "./data-folder.ts";
 import { FolderLock, LockHolder, lockHolder } from "./folder-lock.ts";
 import {
@@ -183,6 +183,22 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     expect(leftIn(path)).toEqual(["owner.4"]);
   });
 
+  test.runIf(isLinux)("is held on Windows by a process whose pipe we don't find, until it ends", async () => {
+    const path = temporaryFolder();
+    const file = join(path, "owner.1");
+    const owner = { pid: process.pid, world: "", kernel: thisKernel(), socket: "lock-00.sock" };
+    // The kernel's id is read once, and must be the real one.
+    (await FolderLock.acquire(temporaryFolder())).release();
+    writeFileSync(file, JSON.stringify(owner));
+    const rewriting = setInterval(() => writeFileSync(file, "{", { flag: "r+" }), 50);
+    onTestFinished(() => clearInterval(rewriting));
+    pretendPlatform("win32");
+    expect(await lockHolder(path)).toBe(process.pid);
+    // Above the highest id of Linux.
+    changeOwner(path, { pid: 2 ** 22 + 1 });
+    expect(await lockHolder(path)).toBeUndefined();
+  });
+
   test("is rewritten regularly, and its socket is recreated if it was deleted", async () => {
     const path = temporaryFolder();
     const lock = await FolderLock.acquire(path);
@@ -287,9 +303,7 @@ describe("the lock of a folder on macOS", { timeout: 30_000 }, () => {
     (await FolderLock.acquire(temporaryFolder())).release();
     const held = await heldFolder();
     changeOwner(held.path, { world: "", startedAt: "" });
-    const { platform } = process;
-    Object.defineProperty(process, "platform", { value: "darwin" });
-    onTestFinished(() => void Object.defineProperty(process, "platform", { value: platform }));
+    pretendPlatform("darwin");
     return held;
   }
 

@@ -4,7 +4,7 @@
  * The owner is named in the file `owner.N` with the highest N. It holds the lock as long as one of these is true:
  *
  * 1. Its socket in the folder accepts connections. This works through any path, mount or container of the same kernel, even
- *    while the owner is stopped. If the socket refuses, the process has ended; on macOS, only if its id is gone too.
+ *    while the owner is stopped. If the socket refuses, the process has ended; outside Linux, only if its id is gone too.
  * 2. The socket's file is gone, but the process is visible from here and has this folder open.
  * 3. The owner's file is being rewritten. Processes under another kernel (a Mac and its containers, machines that share a
  *    network folder) have no other sign of life. Owners rewrite the file every second; after ten seconds without it the
@@ -43,8 +43,8 @@ import {
   describeSelf,
   hasOpen,
   hasLocalPid,
+  hasPlainPid,
   isEnding,
-  isFromMac,
   isSameKernel,
   isRunning,
   isSilent,
@@ -295,10 +295,10 @@ async function presenceOf(
   if (hasLocalPid(owner) && !isRunning(owner)) return undefined;
   const answer = await probeSocket(folder, basename(owner.socket));
   if (hasLocalPid(owner)) return answer === "open" || hasOpen(owner, folder) ? "inSight" : undefined;
-  if (answer === "open") return isFromMac(owner) ? "inSight" : "hidden";
+  if (answer === "open") return hasPlainPid(owner) ? "inSight" : "hidden";
   if (isSameKernel(owner)) {
-    // On macOS a socket also refuses while 128 connections wait for its busy process.
-    if (isFromMac(owner) ? !processExists(owner.pid) : answer === "shut") return undefined;
+    // On macOS a socket also refuses while 128 connections wait. On Windows a pipe seems gone if we reach the folder through a share.
+    if (hasPlainPid(owner) ? !processExists(owner.pid) : answer === "shut") return undefined;
     // Earlier programs don't rewrite the file, so silence proves nothing.
     if (owner.kernel === undefined) return "hidden";
   }

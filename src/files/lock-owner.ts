@@ -82,11 +82,11 @@ export function hasLocalPid({ world }: Owner): boolean {
 }
 
 /**
- * Whether both we and the owner run on macOS, which has no pid namespaces and no `/proc`. An open socket then proves that the
+ * Whether both we and the owner run on a system without pid namespaces, like macOS or Windows. An open socket then proves that the
  * process id is the owner's. We don't ask `ps`, which the sandboxes of coding agents forbid.
  */
-export function isFromMac({ world }: Owner): boolean {
-  return process.platform === "darwin" && world === "";
+export function hasPlainPid({ world }: Owner): boolean {
+  return process.platform !== "linux" && world === "";
 }
 
 /** Whether we could connect to the owner's socket. */

@@ -66,7 +66,7 @@ export async function probeSocket(folder: string, name: string): Promise<"open" 
     return "open";
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === "ECONNREFUSED" || (code === "ENOENT" && process.platform === "win32")) return "shut";
+    if (code === "ECONNREFUSED") return "shut";
     // Other errors count as open: a missing permission proves nothing, and a full queue means that the process is stopped.
     // Without `/proc`, a path that is too long gives EINVAL, or ENOTSOCK where Node cuts it short.
     return ["ENOENT", "EINVAL", "ENOTSOCK"].includes(code ?? "") ? "gone" : "open";
