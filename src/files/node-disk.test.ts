@@ -10,10 +10,11 @@ import {
 import { constants } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { failure, temporaryFolder } from "../../test/support/runtime.ts";
+import { failure, pretendPlatform, temporaryFolder } from "../../test/support/runtime.ts";
 import { DiskError, isDiskFull, type DiskFile } from "../journal/disk.ts";
 import { unusable } from "./access.ts";
 import { diskError, NodeDisk } from "./node-disk.ts";
+import { whileFailing } from "./test-failing.ts";
 
 const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
 
@@ -250,5 +251,17 @@ test("a sync of the folder counts as under way until it ends, so that a hang is 
   expect(syncingMs()).toBeGreaterThanOrEqual(5000);
   expect(await sync).toBeUndefined();
   expect(syncingMs()).toBe(0);
+  disk.close();
+});
+
+test("on Windows, a removed file frees its name even while the system keeps the file", () => {
+  const disk = new NodeDisk(temporaryFolder());
+  pretendPlatform("win32");
+  disk.open("a", "create");
+  disk.remove("a");
+  expect(disk.list()).toEqual([]);
+  disk.open("a", "create");
+  expect(() => whileFailing("unlinkSync", "EPERM", () => disk.remove("a"))).toThrow("EPERM");
+  expect(disk.list()).not.toContain("a");
   disk.close();
 });

@@ -7,6 +7,7 @@
  * and a follower that syncs in its event loop 8 %, but both stop the agent while its disk hangs. Freeing a segment on the
  * event loop would stop it for 12 to 52 ms.
  */
+import { randomUUID } from "node:crypto";
 import {
   close,
   closeSync,
@@ -30,8 +31,6 @@ import { SyncTimes } from "./sync-times.ts";
 import { writeAll } from "./durable-file.ts";
 
 const hasFolderSync = process.platform !== "win32";
-/** On Windows an open file can't be deleted. */
-const canDeleteOpenFiles = process.platform !== "win32";
 
 export class NodeDisk implements Disk {
   readonly #path: string;
@@ -86,8 +85,11 @@ export class NodeDisk implements Disk {
   remove(name: string): void {
     this.mayWrite();
     const path = join(this.#path, name);
-    if (!canDeleteOpenFiles) {
-      attempt(() => unlinkSync(path));
+    if (process.platform === "win32") {
+      // With Node 20, a deleted file keeps its name until it is closed. Until then, that name can be neither deleted nor used.
+      const away = `deleted-${randomUUID()}`;
+      this.rename(name, away);
+      attempt(() => unlinkSync(join(this.#path, away)));
       return;
     }
     const descriptor = attempt(() => openSync(path, "r"));
