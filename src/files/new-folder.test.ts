@@ -70,6 +70,15 @@ test.each([".", ".new-claim", ".new-chosen"])(
   },
 );
 
+test("on Windows, too, a late creator hears that the folder exists", () => {
+  const path = join(temporaryFolder(), "new");
+  const late = drafted(path, "late");
+  const refusal = Object.assign(new Error("EPERM"), { code: "EPERM", syscall: "rename" });
+  expect(late.abandon(refusal)).toMatchObject({ code: "DENIED" });
+  create(path);
+  expect(late.abandon(refusal)).toMatchObject({ code: "DATA_EXISTS" });
+});
+
 test.runIf(process.platform !== "win32")(
   "after a power failure it is complete, vacant, or says what to remove",
   async () => {

@@ -109,7 +109,10 @@ export class NewFolder {
   /** Removes the draft, and returns the error for users. */
   abandon(error: unknown): unknown {
     if (existsSync(this.draft)) rmSync(this.draft, { recursive: true, force: true });
-    const isTaken = ["ENOTEMPTY", "EEXIST"].includes((error as NodeJS.ErrnoException).code ?? "");
+    const { code = "", syscall } = error as NodeJS.ErrnoException;
+    // Windows reports a rename onto a folder as a missing permission.
+    const isRefused = code === "EPERM" && syscall === "rename" && !isVacant(this.#path);
+    const isTaken = isRefused || ["ENOTEMPTY", "EEXIST"].includes(code);
     if (!isTaken || !existsSync(this.#path)) return unusable(this.#path, error);
     return isVacant(this.#path) ? halfMade(this.#path, [claimName]) : alreadyThere(this.#path);
   }
