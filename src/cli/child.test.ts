@@ -1,12 +1,12 @@
 /** A suspended program stays so until we resume it, and no longer. Method: real processes. */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 
-import { temporaryFolder, until } from "../../test/support/runtime.ts";
+import { pretendPlatform, temporaryFolder, until } from "../../test/support/runtime.ts";
 import { runChild, Suspender } from "./child.ts";
 
 test.skipIf(process.platform === "win32")(
@@ -55,3 +55,18 @@ test.skipIf(process.platform === "win32")("what a suspended program leaves behin
   writeFileSync(join(folder, "go"), "");
   await until(() => existsSync(join(folder, "done")), "the process in the background goes on");
 });
+
+test.skipIf(process.platform === "win32")(
+  "on Windows, taskkill ends a program with its descendants",
+  async () => {
+    const folder = temporaryFolder();
+    mkdirSync(join(folder, "System32"));
+    writeFileSync(join(folder, "System32/taskkill.exe"), '#!/bin/sh\necho "$@" >"$0.log"', { mode: 0o755 });
+    vi.stubEnv("SystemRoot", folder);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    pretendPlatform("win32");
+    const lost = { signal: AbortSignal.abort(), graceMs: () => 60_000 };
+    await runChild({ command: ["sleep", "60"], environment: {}, input: "", until: lost });
+    expect(readFileSync(join(folder, "System32/taskkill.exe.log"), "utf8")).toMatch(/^\/pid \d+ \/t \/f\n$/);
+  },
+);

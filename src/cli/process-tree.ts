@@ -42,6 +42,7 @@ export class ProcessTree {
     for (const [target, place] of this.#found) {
       // Those in our own process group get Ctrl-C from the terminal.
       if (how === "SIGINT" && target > 0) continue;
+      if (process.platform === "win32" && (how === "SIGTERM" || how === "SIGKILL")) killTree(target);
       if (place === "own" || isForced || how === "SIGCONT") signalTo(target, how);
     }
   }
@@ -125,6 +126,12 @@ function processes(): readonly Process[] {
     target: group === ownGroup || Number(group) <= 1 ? Number(pid) : -Number(group),
     leadsSession: state.includes("s") || session === pid,
   }));
+}
+
+/** On Windows, both signals kill at once, and only one process. So `cmd` would end, and the program that does its work would go on. */
+function killTree(pid: number): void {
+  const program = `${process.env["SystemRoot"]}/System32/taskkill.exe`;
+  spawnSync(program, ["/pid", String(pid), "/t", "/f"], { windowsHide: true });
 }
 
 function signalTo(target: Target, how: NodeJS.Signals): void {
