@@ -133,6 +133,8 @@ function cannotRun(program: string, { code, errno = 0, message }: NodeJS.ErrnoEx
     return because("there are too many processes", "Raise the limit (ulimit -u, or that of the container).");
   if (code === "EMFILE") return because("too many open files", "Raise the limit (ulimit -n).");
   if (code === "ENOMEM") return because("there is not enough memory", "Free some, or raise the limit.");
+  if (process.platform === "win32" && (code === "ENOENT" || code === "EINVAL"))
+    return because("there is no such .exe file", "Put cmd /c before a script such as npm.");
   if (code !== "ENOENT") return because(getSystemErrorMap().get(errno)?.[1] ?? message);
   if (!program.includes("/") || !existsSync(program)) return because("there is no such program");
   return because("its interpreter is missing", "Check its first line, and that it has no Windows line ends.");
