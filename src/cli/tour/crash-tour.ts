@@ -34,7 +34,8 @@ export async function crashTour(run: TourRun): Promise<void> {
   await restart(run, log, killed);
   await run.checkAgents(agents, log, from);
   await retry(run, log, from);
-  await loseQuorum(run);
+  // Windows has no signal that suspends a process.
+  if (process.platform !== "win32") await loseQuorum(run);
 }
 
 function tellStart(run: TourRun): void {
