@@ -98,7 +98,9 @@ export function setupCommand(context: CommandContext): Command {
             ...(host === "codex"
               ? ["  Codex runs the hooks only once you have trusted them: type /hooks in it."]
               : []),
-            "  Edits are checked in projects where an agent runs: quorate up --detach",
+            process.platform === "win32"
+              ? "  On Windows, the hooks check no edits: areas hold only if the model asks."
+              : "  Edits are checked in projects where an agent runs: quorate up --detach",
           ],
     );
   });
