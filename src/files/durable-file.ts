@@ -109,7 +109,7 @@ export function syncFolder(path: string): void {
   }
 }
 
-/** Also throws if the file system lacks the call. Windows has no such call and does not need it. */
+/** Also throws if the file system lacks the call. We don't sync folders on Windows, where Node documents no way to. */
 export function syncFolderStrictly(path: string): void {
   if (process.platform === "win32") return;
   const folder = openSync(path, "r");
