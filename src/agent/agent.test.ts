@@ -140,7 +140,7 @@ describe("one agent", () => {
     mkdirSync(parent);
     const agent = await startAlone({ dataDir: folderFor("agent_1", parent) });
     const inFolder = join(parent, "agent_1", "agent.sock");
-    expect(process.platform !== "linux" || statSync(inFolder).isSocket()).toBe(true);
+    expect(process.platform === "win32" || statSync(inFolder).isSocket()).toBe(true);
     expect(agent.socketPath.length).toBeLessThanOrEqual(100);
     expect(statSync(agent.socketPath).mode & 0o777).toBe(0o600);
     await new TestSession((await clientOf([agent.socketPath])).gateway("main")).open();

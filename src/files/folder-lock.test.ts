@@ -360,7 +360,7 @@ describe("a socket's path", () => {
     mkdirSync(path);
     const socket = prepareSocketPath(path, "agent.sock");
     expect(findSocketPath(path, "agent.sock")).toBe(socket);
-    expect(!isLinux || socket === join(path, "agent.sock")).toBe(true);
+    expect(socket).toBe(join(path, "agent.sock"));
     throughShortPath(socket, (short) => {
       expect(Buffer.byteLength(short)).toBeLessThanOrEqual(socketPathBytesMax);
       writeFileSync(short, "");

@@ -68,7 +68,7 @@ export async function probeSocket(folder: string, name: string): Promise<"open" 
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ECONNREFUSED") return "shut";
     // Other errors count as open: a missing permission proves nothing, and a full queue means that the process is stopped.
-    // Without `/proc`, a path that is too long gives EINVAL, or ENOTSOCK where Node cuts it short.
+    // A long path that we may not shorten gives EINVAL, or ENOTSOCK where Node cuts it short.
     return ["ENOENT", "EINVAL", "ENOTSOCK"].includes(code ?? "") ? "gone" : "open";
   } finally {
     socket?.destroy();

@@ -1,7 +1,7 @@
-/** Goal: on Windows, each folder has its own named pipes. Method: real folders, and our branches for that system. */
-import { mkdirSync, symlinkSync } from "node:fs";
+/** Goal: every path to a folder leads to its own socket, on macOS and Windows. Method: real folders, and our branches for those systems. */
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { pretendPlatform, temporaryFolder } from "../../test/support/runtime.ts";
 import {
   agentSocketName,
@@ -9,6 +9,8 @@ import {
   hasSocket,
   prepareSocketPath,
   removeSocket,
+  socketPathBytesMax,
+  throughShortPath,
 } from "./socket-path.ts";
 
 test("folders share no pipe, however long or alike their names are", () => {
@@ -37,4 +39,20 @@ test("a folder shows whether it has a pipe", () => {
   expect(hasSocket(folder, agentSocketName)).toBe(true);
   removeSocket(folder, agentSocketName);
   expect(hasSocket(folder, agentSocketName)).toBe(false);
+});
+
+test("on macOS, a socket is in its folder, and a long path reaches it through a link that does not stay", () => {
+  const [folder, temporary] = [join(temporaryFolder(), "x".repeat(120)), temporaryFolder()];
+  mkdirSync(folder);
+  vi.stubEnv("TMPDIR", temporary);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  pretendPlatform("darwin");
+  throughShortPath(prepareSocketPath(folder, agentSocketName), (short) => writeFileSync(short, "here"));
+  expect(readdirSync(folder)).toEqual([agentSocketName]);
+  throughShortPath(findSocketPath(folder, agentSocketName), (short) => {
+    expect(short).not.toMatch(/^\/proc\//);
+    expect(short.length).toBeLessThanOrEqual(socketPathBytesMax);
+    expect(readFileSync(short, "utf8")).toBe("here");
+  });
+  expect(readdirSync(temporary)).toEqual([]);
 });

@@ -1,10 +1,11 @@
 /**
  * Finds paths for sockets in a data folder. The socket is in the folder itself, so that it can be found through any path to
- * it. But a socket's path is limited to about 100 bytes. For longer ones, Linux can use an open descriptor of the folder. On
- * other systems the socket is in a short folder below the temporary one, and a pointer file in the data folder has its path.
+ * it. But a socket's path is limited to about 100 bytes. For longer ones, Linux uses an open descriptor of the folder, and other
+ * systems a temporary link to it. Node's permission model may forbid both. Then the socket is in a short folder below the
+ * temporary one, and a pointer file in the data folder has its path.
  * Windows has named pipes instead, which are no files. There, an empty file stands for the socket.
  */
-import { createHash } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import {
   closeSync,
   existsSync,
@@ -35,11 +36,18 @@ const descriptors = "/proc/self/fd";
 /** Under Node's permission model, even `existsSync` throws for a path that is not allowed. */
 const hasDescriptorPaths =
   process.permission?.has("fs.read", descriptors) !== false && existsSync(descriptors);
+const canShorten = hasDescriptorPaths || process.permission === undefined;
 const pipePrefix = "\\\\.\\pipe\\";
 
 /** How the paths of short folders begin. The second is only for a `TMPDIR` that leaves no room, since `/tmp` may be read-only. */
 function shortFolders(): readonly [usual: string, spare: string] {
   return [join(tmpdir(), "quorate-"), "/tmp/quorate-"];
+}
+
+/** The start of a short path, which ends in `name` and leaves room for `rest`. */
+function shortStart(name: string, rest: string): string {
+  const [usual, spare] = shortFolders();
+  return (fits(usual + name + rest) ? usual : spare) + name;
 }
 
 function fits(path: string): boolean {
@@ -48,12 +56,23 @@ function fits(path: string): boolean {
 
 /** Calls `use` with a path that is short enough to listen on or connect to. It is valid only during the call. */
 export function throughShortPath<T>(path: string, use: (short: string) => T): T {
-  if (fits(path) || !hasDescriptorPaths) return use(path);
+  if (fits(path) || !canShorten) return use(path);
+  if (process.platform !== "linux" || !hasDescriptorPaths) return throughLink(path, use);
   const folder = openSync(dirname(path), "r");
   try {
     return use(`${descriptors}/${folder}/${basename(path)}`);
   } finally {
     closeSync(folder);
+  }
+}
+
+function throughLink<T>(path: string, use: (short: string) => T): T {
+  const link = shortStart(randomBytes(8).toString("hex"), `/${basename(path)}`);
+  symlinkSync(resolve(dirname(path)), link);
+  try {
+    return use(join(link, basename(path)));
+  } finally {
+    unlinkSync(link);
   }
 }
 
@@ -65,15 +84,15 @@ export function prepareSocketPath(folder: string, name: string): string {
   const direct = directPath(folder, name);
   removeFiles(folder, name);
   if (direct.startsWith(pipePrefix)) writeFileSync(join(folder, name), "");
-  return fits(direct) || hasDescriptorPaths ? direct : makeShortPath(folder, name);
+  return fits(direct) || canShorten ? direct : makeShortPath(folder, name);
 }
 
 /**
- * Links a short path to a socket with a long one, for programs that don't use descriptors: curl, and clients of earlier versions.
+ * Links a short path to a socket with a long one, for programs that can't shorten it: curl, and clients of earlier versions.
  * Undefined if that is not needed or not possible.
  */
 export function linkShortPath(path: string): string | undefined {
-  if (fits(path) || !hasDescriptorPaths) return undefined;
+  if (fits(path) || !canShorten) return undefined;
   try {
     const short = makeShortPath(dirname(path), basename(path));
     symlinkSync(path, short);
@@ -85,11 +104,8 @@ export function linkShortPath(path: string): string | undefined {
 }
 
 function makeShortPath(folder: string, name: string): string {
-  const [usual, spare] = shortFolders();
-  const inode = inodeOf(folder);
-  const start = fits(`${usual}${inode}-XXXXXX/${name}`) ? usual : spare;
   // `mkdtemp` creates it with access for this user only.
-  const short = join(mkdtempSync(`${start}${inode}-`), name);
+  const short = join(mkdtempSync(shortStart(`${inodeOf(folder)}-`, `XXXXXX/${name}`)), name);
   const pointer = pointerPath(folder, name);
   writeFileSync(`${pointer}.new`, short, { mode: 0o600 });
   renameSync(`${pointer}.new`, pointer);
@@ -100,7 +116,7 @@ function makeShortPath(folder: string, name: string): string {
 export function findSocketPath(folder: string, name: string): string {
   const direct = directPath(folder, name);
   // Its owner may have used a longer path to the folder, like `/private/tmp` for `/tmp`.
-  if ((fits(direct) || hasDescriptorPaths) && socketExists(direct)) return direct;
+  if ((fits(direct) || canShorten) && socketExists(direct)) return direct;
   const elsewhere = readPointer(folder, name);
   if (elsewhere === undefined) return direct;
   const inode = inodeServedBy(elsewhere);

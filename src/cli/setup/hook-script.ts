@@ -13,11 +13,9 @@ ask() {
   for agent in "$1" "$1"/*/; do
     # From within the folder, because the path of a socket must be short.
     cd "$agent" 2>/dev/null || continue
-    socket=agent.sock
-    [ -f agent.sock.path ] && [ ! -d /proc/self/fd ] && socket=$(cat agent.sock.path)
-    [ -S "$socket" ] || continue
+    [ -S agent.sock ] || continue
     # Send the event only when the agent asks for it. One that hangs would handle it later, when it is out of date.
-    printf %s "$event" | curl -q -sf --noproxy '*' --max-time 8 --unix-socket "$socket" \\
+    printf %s "$event" | curl -q -sf --noproxy '*' --max-time 8 --unix-socket agent.sock \\
       -H 'Expect: 100-continue' --expect100-timeout 9 \\
       -H 'Content-Type: application/json' --data-binary @- "$url"
     case $? in
