@@ -6,6 +6,8 @@ import os
 import re
 import socket
 import ssl
+import sys
+import tempfile
 import threading
 import time
 import uuid
@@ -283,7 +285,12 @@ class _Connection(HTTPConnection):
         if len(os.fsencode(self._path)) <= 100:
             self.sock.connect(self._path)
             return
-        # The path of a socket has to be short. Only on Linux does an agent listen at a longer one.
+        # The path of a socket has to be short.
+        if sys.platform != "linux":
+            with tempfile.TemporaryDirectory() as short:
+                os.symlink(os.path.abspath(self._path), f"{short}/s")
+                self.sock.connect(f"{short}/s")
+            return
         folder = os.open(os.path.dirname(self._path), os.O_RDONLY)
         try:
             self.sock.connect(f"/proc/self/fd/{folder}/{os.path.basename(self._path)}")

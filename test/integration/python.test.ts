@@ -233,8 +233,13 @@ test("agents are reached from a removed folder, at a long path, and if they star
     "q.put('far', 1), (later / 'agent.sock').symlink_to(q._agents[0])",
     "os.mkdir('gone'), os.chdir('gone'), os.rmdir('../gone')",
     "print(q.get('far'), early.get('far'))",
+    "import socket, sys",
+    // macOS has no /proc.
+    "sys.platform, connect = 'darwin', socket.socket.connect",
+    "socket.socket.connect = lambda self, path: connect(self, path.replace('/proc/', '/none/'))",
+    "print(early.get('far'))",
   );
-  expect(await outputOf(program)).toBe("1 1");
+  expect(await outputOf(program)).toBe("1 1\n1");
 });
 
 test("a connection has the port of its scheme, and the time that its caller gives", async () => {
