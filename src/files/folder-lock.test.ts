@@ -337,6 +337,16 @@ describe("the lock of a folder on macOS", { timeout: 30_000 }, () => {
     expect((await failure(async () => FolderLock.acquire(path))).code).toBe("DATA_LOCKED");
   });
 
+  test.skipIf(process.platform === "win32")("has no living owner once that is a zombie", async () => {
+    const { path, holder: child } = await heldOnMac();
+    const holder = await LockHolder.of(path);
+    child.signal("SIGKILL");
+    // We reap the child only in the next turn of the event loop.
+    const script = `until ps -o stat= -p ${child.pid} | grep -q Z; do :; done`;
+    spawnSync("sh", ["-c", script], { timeout: 10_000 });
+    expect(await holder?.isAlive()).toBe(false);
+  });
+
   test.each(["EINVAL", "ENOTSOCK"])(
     "is free after kill -9 if the socket's long path gives %s",
     async (code) => {

@@ -36,7 +36,6 @@ import { basename, join, resolve as absolute } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
-import { processExists } from "../platform/process-exists.ts";
 import { denied, isDenial } from "./access.ts";
 import { syncFolderStrictly, writeSynced } from "./durable-file.ts";
 import {
@@ -45,6 +44,7 @@ import {
   hasLocalPid,
   hasPlainPid,
   isEnding,
+  isPlainPidRunning,
   isSameKernel,
   isRunning,
   isSilent,
@@ -228,7 +228,7 @@ export class LockHolder {
 
   async isAlive(): Promise<boolean> {
     // The process may continue for a moment after it released the lock.
-    if (this.isInSight) return hasLocalPid(this.#owner) ? isRunning(this.#owner) : processExists(this.pid);
+    if (this.isInSight) return (hasLocalPid(this.#owner) ? isRunning : isPlainPidRunning)(this.#owner);
     return (await presenceOf(this.#folder, this.#number, this.#owner, quickCheckMs)) !== undefined;
   }
 
@@ -298,7 +298,7 @@ async function presenceOf(
   if (answer === "open") return hasPlainPid(owner) ? "inSight" : "hidden";
   if (isSameKernel(owner)) {
     // On macOS a socket also refuses while 128 connections wait. On Windows a pipe seems gone if we reach the folder through a share.
-    if (hasPlainPid(owner) ? !processExists(owner.pid) : answer === "shut") return undefined;
+    if (hasPlainPid(owner) ? !isPlainPidRunning(owner) : answer === "shut") return undefined;
     // Earlier programs don't rewrite the file, so silence proves nothing.
     if (owner.kernel === undefined) return "hidden";
   }

@@ -7,6 +7,7 @@ import { closeSync, fstatSync, openSync, readFileSync, readdirSync, readlinkSync
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { processExists } from "../platform/process-exists.ts";
 import { isDenial } from "./access.ts";
 
 const ownerName = /^owner\.(\d+)$/;
@@ -83,10 +84,21 @@ export function hasLocalPid({ world }: Owner): boolean {
 
 /**
  * Whether both we and the owner run on a system without pid namespaces, like macOS or Windows. An open socket then proves that the
- * process id is the owner's. We don't ask `ps`, which the sandboxes of coding agents forbid.
+ * process id is the owner's. We don't rely on `ps`, which the sandboxes of coding agents forbid.
  */
 export function hasPlainPid({ world }: Owner): boolean {
   return process.platform !== "linux" && world === "";
+}
+
+/** Whether a process with the plain id of this owner runs. Without `ps`, a zombie counts. */
+export function isPlainPidRunning({ pid }: Owner): boolean {
+  if (!processExists(pid)) return false;
+  if (process.platform === "win32") return true;
+  try {
+    return !execFileSync("ps", ["-o", "stat=", "-p", String(pid)], { stdio: "pipe" }).includes("Z");
+  } catch {
+    return processExists(pid);
+  }
 }
 
 /** Whether we could connect to the owner's socket. */
