@@ -188,7 +188,8 @@ describe("the disk over node:fs", () => {
     });
     expect(answered).toBe(false);
     expect(await done).toBeUndefined();
-    if (!existsSync("/dev/null")) return;
+    // Only Linux refuses to sync this device.
+    if (process.platform !== "linux") return;
     symlinkSync("/dev/null", join(path, "null"));
     const failed = await synced(disk.open("null", "existing"));
     expect(failed).toBeInstanceOf(DiskError);
