@@ -44,7 +44,10 @@ export class OpensslAuthority {
       execFileSync("openssl", words.split(" "), { cwd: this.#folder, stdio: "pipe" });
     };
     writeFileSync(join(this.#folder, "extensions"), extensions);
-    openssl(`genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out ${file}.key`);
+    // The LibreSSL of macOS would spell out the curve, which verifiers refuse.
+    openssl(
+      `genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve -out ${file}.key`,
+    );
     openssl(`req -new -key ${file}.key -subj /CN=${name} -out ${file}.csr`);
     const signer =
       by.#name === file

@@ -11,7 +11,7 @@ import { agentCredentials } from "./credentials.ts";
 
 test.skipIf(!hasOpenssl).each([
   ["rsa:2048", [expect.stringMatching(/^warn browsers may not get .* a key of type ec,/)]],
-  ["ec -pkeyopt ec_paramgen_curve:P-256", []],
+  ["ec -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve", []],
 ])("only a key of another type than the agent's gets a warning, once: %s", async (type, warnings) => {
   const { folder } = await TestKeys.make("a");
   const words = `req -x509 -newkey ${type} -nodes -keyout - -subj /CN=agents.example`.split(" ");
