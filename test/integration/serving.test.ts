@@ -17,7 +17,9 @@ import { environmentOfUser } from "../support/environment.ts";
 import { temporaryFolder } from "../support/runtime.ts";
 import { loadLlama } from "../../examples/serving/llama.mjs";
 
-test.runIf(process.platform === "linux" && process.arch === "x64")(
+const hasRuntime = process.platform === "linux" && process.arch === "x64";
+
+test.runIf(hasRuntime)(
   "npm run serving: real models answer, get a second replica, and outlive their agent and the quorum",
   async () => {
     ensureBuilt();
@@ -38,14 +40,19 @@ test.runIf(process.platform === "linux" && process.arch === "x64")(
   160_000,
 );
 
-test("an agent whose memory is no number ends with an error", () => {
-  ensureBuilt();
-  const cwd = temporaryFolder();
-  writeFileSync(join(cwd, "models.json"), "[]");
-  const words = [join(root, "examples/serving/agent.mjs"), "--models", "models.json", "--bytes", "8GB"];
-  const { status, stderr } = spawnSync(process.execPath, words, { cwd, encoding: "utf8", timeout: 20_000 });
-  expect([status, stderr]).toEqual([1, expect.stringContaining("BAD_VALUE")]);
-}, 30_000);
+// The test above installs the example's packages.
+test.runIf(hasRuntime)(
+  "an agent whose memory is no number ends with an error",
+  () => {
+    ensureBuilt();
+    const cwd = temporaryFolder();
+    writeFileSync(join(cwd, "models.json"), "[]");
+    const words = [join(root, "examples/serving/agent.mjs"), "--models", "models.json", "--bytes", "8GB"];
+    const { status, stderr } = spawnSync(process.execPath, words, { cwd, encoding: "utf8", timeout: 20_000 });
+    expect([status, stderr]).toEqual([1, expect.stringContaining("BAD_VALUE")]);
+  },
+  30_000,
+);
 
 test("passes a request on to another server, also without a quorum", async () => {
   const other = createServer((request, response) => sendJson(response, 200, { model: request.url }));
