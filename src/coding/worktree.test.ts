@@ -1,10 +1,12 @@
 /** Goal: a file has one area, and counts as clean only if git would show its changes. Method: a real repository. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import promises from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { afterAll, expect, test, vi } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 
 import { ChangeWatch } from "./change-watch.ts";
 import { Worktree } from "./worktree.ts";
@@ -84,6 +86,27 @@ test("a shell that writes a file back as it was has not changed it", async () =>
   };
   await changedBy({ same: "1", other: "1" });
   expect(await changedBy({ same: "1", other: "2" })).toEqual(["other"]);
+});
+
+test("few changed files are open at once, so that the agent has descriptors left", async () => {
+  const folder = join(cwd, "many");
+  git("init", "-q", folder);
+  for (let name = 0; name < 200; name++) writeFileSync(join(folder, String(name)), "1");
+  const { readFile } = promises;
+  let [open, openMax] = [0, 0];
+  const reading = vi.spyOn(promises, "readFile").mockImplementation(async (path) => {
+    openMax = Math.max(openMax, ++open);
+    return readFile(path).finally(() => open--);
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    reading.mockRestore();
+    syncBuiltinESMExports();
+    rmSync(folder, { recursive: true });
+  });
+  await new Worktree(folder).changes();
+  expect(reading).toHaveBeenCalledTimes(200);
+  expect(openMax).toBeLessThanOrEqual(32);
 });
 
 test.skipIf(process.platform === "win32")(

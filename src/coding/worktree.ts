@@ -22,6 +22,8 @@ const hangMs = 600_000;
 const changesMax = 2000;
 /** We read at most this much of changed files after a tool call. The others are compared by their time. */
 const readBytesMax = 16_000_000;
+/** The agent needs descriptors for its journal and its clients, too. */
+const openFilesMax = 32;
 /** Links may form a circle. */
 const linksMax = 8;
 
@@ -137,16 +139,18 @@ export class Worktree {
       const content = await readFile(join(this.root, path)).catch(() => undefined);
       return content && createHash("sha256").update(content).digest("hex");
     };
+    const stampOf = async (path: string): Promise<[string, FileStamp]> => {
+      const found = await lstat(join(this.root, path)).catch(() => undefined);
+      const [isLink, isClean] = [found?.isSymbolicLink() === true, !differing.has(path)];
+      const digest = found?.isFile() ? await digestOf(path, found) : undefined;
+      return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, digest, isLink, isClean }];
+    };
     // Git lists a folder only if it is a nested repository.
-    const stamps = [...paths, ...cleaned]
-      .filter((path) => !path.endsWith("/"))
-      .map(async (path): Promise<[string, FileStamp]> => {
-        const found = await lstat(join(this.root, path)).catch(() => undefined);
-        const [isLink, isClean] = [found?.isSymbolicLink() === true, !differing.has(path)];
-        const digest = found?.isFile() ? await digestOf(path, found) : undefined;
-        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, digest, isLink, isClean }];
-      });
-    return new Map(await Promise.all(stamps));
+    const left = [...paths, ...cleaned].filter((path) => !path.endsWith("/"));
+    const stamps: [string, FileStamp][] = [];
+    // oxlint-disable-next-line no-await-in-loop -- a few files at a time
+    while (left.length > 0) stamps.push(...(await Promise.all(left.splice(0, openFilesMax).map(stampOf))));
+    return new Map(stamps);
   }
 
   /** The files of the commits that were made here after that time. Git counts whole seconds. */
