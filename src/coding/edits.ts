@@ -24,10 +24,7 @@ export async function endCleanEdits(
   holders: readonly AreaHolder[],
 ): Promise<boolean> {
   const edits = holders.filter(({ intent }) => intent === edited);
-  const clean = await tree.cleanAmong(
-    edits.flatMap((edit) => edit.areas),
-    Math.min(...edits.map(({ sinceMs }) => sinceMs)),
-  );
+  const clean = await tree.cleanAmong(new Map(edits.map((edit) => [edit.areas[0]!, edit.sinceMs])));
   const ended = edits.filter((edit) => clean.has(edit.areas[0]!));
   await Promise.all(ended.map(async ({ token }) => areas.evict(token)));
   return ended.length > 0;

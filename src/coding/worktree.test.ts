@@ -6,8 +6,9 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest";
 
+import { temporaryFolder } from "../../test/support/runtime.ts";
 import { ChangeWatch } from "./change-watch.ts";
 import { Worktree } from "./worktree.ts";
 
@@ -16,6 +17,9 @@ const git = (...words: readonly string[]) =>
   execFileSync("git", ["-c", "user.name=ann", "-c", "user.email=ann@example.com", ...words], { cwd });
 git("init", "-q");
 afterAll(() => rmSync(cwd, { recursive: true }));
+afterEach(() => void vi.unstubAllEnvs());
+
+const hourMs = 3_600_000;
 
 test.skipIf(process.platform === "win32")("a link stands for its target before that exists", () => {
   symlinkSync("AGENTS.md", join(cwd, "CLAUDE.md"));
@@ -30,19 +34,18 @@ test("a file whose changes git does not show is never clean", async () => {
   git("commit", "-qm", "first");
   git("update-index", "--skip-worktree", "skipped");
   git("update-index", "--assume-unchanged", "assumed");
-  const clean = await new Worktree(cwd).cleanAmong([...files, ".git/config", "absent"], Date.now());
-  expect([...clean]).toEqual(["plain", "absent"]);
+  expect(await cleanAmong([...files, ".git/config", "absent"], Date.now())).toEqual(["plain", "absent"]);
 });
 
 test("a file whose changes were stashed since its edit is not clean", async () => {
-  const cleanSince = async (timeMs: number) => [
-    ...(await new Worktree(cwd).cleanAmong(["plain", "new", "absent"], timeMs)),
-  ];
-  const editedMs = Date.now() - 1000;
+  const cleanSince = async (timeMs: number) => cleanAmong(["plain", "new", "absent"], timeMs);
+  // No commit is that late, whatever second the test runs in.
+  const editedMs = Date.now() + hourMs;
+  dateCommits(editedMs);
   for (const name of ["plain", "new"]) writeFileSync(join(cwd, name), "2");
   git("stash", "-u");
   expect(await cleanSince(editedMs)).toEqual(["absent"]);
-  expect(await cleanSince(Date.now() + 2000)).toEqual(["plain", "new", "absent"]);
+  expect(await cleanSince(editedMs + 1000)).toEqual(["plain", "new", "absent"]);
   git("stash", "drop");
   writeFileSync(join(cwd, "plain"), "3");
   vi.stubEnv("GIT_SEQUENCE_EDITOR", "echo break >");
@@ -55,10 +58,11 @@ test("a file that was undone is not clean while a commit may be under way, but a
   const files = ["undone", "committed"];
   for (const name of files) writeFileSync(join(cwd, name), "1");
   git("add", ...files);
+  dateCommits(Date.now() - hourMs);
   git("commit", "-qm", "second");
   rewrite("undone", "2");
   const editedMs = statSync(join(cwd, "undone")).ctimeMs;
-  const clean = async () => [...(await new Worktree(cwd).cleanAmong(files, editedMs))];
+  const clean = async () => cleanAmong(files, editedMs);
   rewrite("undone", "1");
   expect(await clean()).toEqual(files);
   writeFileSync(join(cwd, ".git/index.lock"), "");
@@ -69,6 +73,28 @@ test("a file that was undone is not clean while a commit may be under way, but a
   expect(await clean()).toEqual(["committed"]);
   git("commit", "-qm", "third");
   expect(await clean()).toEqual(files);
+});
+
+test("a file that was committed since its edit is clean, whatever is stashed or staged", async () => {
+  const folder = repositoryWith(["applied", "formatted"]);
+  const editedMs = Date.now() - hourMs;
+  writeFileSync(join(folder, "applied"), "2");
+  git("-C", folder, "stash");
+  git("-C", folder, "stash", "apply");
+  writeFileSync(join(folder, "formatted"), "2");
+  git("-C", folder, "commit", "-qam", "second");
+  writeFileSync(join(folder, "staged"), "1");
+  git("-C", folder, "add", "staged");
+  expect(await cleanAmong(["applied", "formatted"], editedMs, folder)).toEqual(["applied", "formatted"]);
+});
+
+test("a file does not count as undone because another was edited before it", async () => {
+  const folder = repositoryWith(["early", "late"]);
+  writeFileSync(join(folder, "staged"), "1");
+  git("-C", folder, "add", "staged");
+  const lateMs = statSync(join(folder, "late")).ctimeMs;
+  const edits = new Map(Object.entries({ early: lateMs - hourMs, late: lateMs }));
+  expect([...(await new Worktree(folder).cleanAmong(edits))]).toEqual(["late"]);
 });
 
 test("a file with a blank name does not stand for its folder", () => {
@@ -137,6 +163,31 @@ test("a process that stands still beyond git's time limit does not take changed 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2010);
   expect((await changes)?.has("changed")).not.toBe(false);
 });
+
+async function cleanAmong(
+  areas: readonly string[],
+  editedMs: number,
+  folder = cwd,
+): Promise<readonly string[]> {
+  return [...(await new Worktree(folder).cleanAmong(new Map(areas.map((area) => [area, editedMs]))))];
+}
+
+/** Git dates its next commits and stashes at this time. */
+function dateCommits(timeMs: number): void {
+  vi.stubEnv("GIT_COMMITTER_DATE", `@${Math.floor(timeMs / 1000)} +0000`);
+}
+
+/** A new repository, in which these files were committed long ago. */
+function repositoryWith(files: readonly string[]): string {
+  const folder = temporaryFolder();
+  git("init", "-q", folder);
+  for (const name of files) writeFileSync(join(folder, name), "1");
+  git("-C", folder, "add", ".");
+  dateCommits(Date.now() - 2 * hourMs);
+  git("-C", folder, "commit", "-qm", "first");
+  vi.unstubAllEnvs();
+  return folder;
+}
 
 /** Writes until the file's time has moved on. */
 function rewrite(name: string, text: string): void {

@@ -88,34 +88,36 @@ export class Worktree {
   }
 
   /**
-   * The areas whose files git shows as unchanged or committed. Not those that are ignored, in another worktree or put aside since
-   * `editedMs`, or if git can't say.
+   * The areas whose files git shows as unchanged or committed. Not those that are ignored, in another worktree or put aside, or if
+   * git can't say. `edits`: when each area was last edited.
    */
-  async cleanAmong(areas: readonly string[], editedMs: number): Promise<ReadonlySet<string>> {
-    const files = areas
-      .filter((area) => area.startsWith(this.#prefix) && isPath(area.slice(this.#prefix.length)))
-      .map((area) => {
+  async cleanAmong(edits: ReadonlyMap<string, number>): Promise<ReadonlySet<string>> {
+    const files = [...edits]
+      .filter(([area]) => area.startsWith(this.#prefix) && isPath(area.slice(this.#prefix.length)))
+      .map(([area, editedMs]) => {
         const file = join(this.root, area.slice(this.#prefix.length));
         // It may be in a submodule.
         const root = nearestWith(dirname(file), ".git") ?? this.root;
-        return { area, root, path: relative(root, file).replaceAll(sep, "/") || "." };
+        return { area, editedMs, root, path: relative(root, file).replaceAll(sep, "/") || "." };
       });
     const clean = new Set<string>();
     for (const [root, those] of grouped(files, (file) => file.root)) {
       const paths = those.map(({ path }) => path);
       // oxlint-disable-next-line no-await-in-loop -- one repository at a time
-      const [changed, listed, aside] = await Promise.all([
+      const [changed, listed] = await Promise.all([
         gitStatus(root, ["--", ...paths]),
         git(root, ["ls-files", "-vz", "--", ...paths]),
-        putAside(root, paths, editedMs),
       ]);
       // If git spells a name differently, we can't tell which file it means.
       if (changed === undefined || !changed.every((path) => anyOverlap([path], paths))) continue;
       // `H`: git compares the file. It never shows a change in one that is ignored, in `.git`, or marked as with `--skip-worktree`.
       const isWatched = (path: string): boolean =>
         listed?.includes(`H ${path}`) === true || !existsSync(join(root, path));
-      for (const { area, path } of those)
-        if (isWatched(path) && !anyOverlap([path], changed) && !aside.includes(path)) clean.add(area);
+      const unchanged = those.filter(({ path }) => isWatched(path) && !anyOverlap([path], changed));
+      if (unchanged.length === 0) continue;
+      // oxlint-disable-next-line no-await-in-loop -- one repository at a time
+      const aside = await putAside(root, unchanged);
+      for (const { area, path } of unchanged) if (!aside.includes(path)) clean.add(area);
     }
     return clean;
   }
@@ -155,9 +157,7 @@ export class Worktree {
 
   /** The files of the commits that were made here after that time. Git counts whole seconds. */
   async committedAfter(timeMs: number): Promise<ReadonlySet<string>> {
-    return new Set(
-      await filesOfCommits(this.root, Math.ceil(timeMs / 1000), ["-g", "--grep-reflog=^commit"]),
-    );
+    return new Set(await committedAfter(this.root, timeMs));
   }
 
   /** The latest time at which a missing file can have been deleted: that changes the folder around it. */
@@ -197,18 +197,31 @@ async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly
   return (await git(cwd, [...status, ...more]))?.map((line) => line.slice(3));
 }
 
-/** The paths whose changes may come back: from a stash, or at the end of a commit, while which `pre-commit` hides unstaged ones. */
-async function putAside(cwd: string, paths: readonly string[], sinceMs: number): Promise<readonly string[]> {
+/**
+ * The paths whose changes may come back: from a stash, or at the end of a commit, while which `pre-commit` hides unstaged ones.
+ * Not those that were committed since their edit.
+ */
+async function putAside(
+  cwd: string,
+  files: readonly { readonly path: string; readonly editedMs: number }[],
+): Promise<readonly string[]> {
+  const [paths, times] = [files.map(({ path }) => path), files.map(({ editedMs }) => editedMs)];
   const inStashes = ["--no-walk", "--ignore-missing", "-m", "--first-parent", ...stashes, "--", ...paths];
-  const [stashed = paths, staged, [lock = ""] = []] = await Promise.all([
-    filesOfCommits(cwd, Math.floor(sinceMs / 1000), inStashes),
+  const [stashed = paths, committed, staged, [lock = ""] = [], stats] = await Promise.all([
+    filesOfCommits(cwd, Math.floor(Math.min(...times) / 1000), inStashes),
+    committedAfter(cwd, Math.max(...times)),
     git(cwd, ["diff", "--cached", "--name-only", "-z"]),
     git(cwd, ["rev-parse", "--git-path", "index.lock"]),
+    Promise.all(paths.map(async (path) => lstat(join(cwd, path)).catch(() => undefined))),
   ]);
   // `git commit FILE` stages in an index of its own, and locks the real one.
-  if (staged?.length === 0 && !existsSync(resolve(cwd, lock.trimEnd()))) return stashed;
-  const times = await Promise.all(paths.map(async (path) => lstat(join(cwd, path)).catch(() => undefined)));
-  return [...stashed, ...paths.filter((_, at) => (times[at]?.ctimeMs ?? 0) > sinceMs)];
+  const mayCommit = staged?.length !== 0 || existsSync(resolve(cwd, lock.trimEnd()));
+  const undone = paths.filter((_, at) => mayCommit && (stats[at]?.ctimeMs ?? 0) > times[at]!);
+  return [...stashed, ...undone].filter((path) => !committed?.includes(path));
+}
+
+async function committedAfter(cwd: string, timeMs: number): Promise<readonly string[] | undefined> {
+  return filesOfCommits(cwd, Math.ceil(timeMs / 1000), ["-g", "--grep-reflog=^commit"]);
 }
 
 async function filesOfCommits(
