@@ -97,6 +97,17 @@ test("a file does not count as undone because another was edited before it", asy
   expect([...(await new Worktree(folder).cleanAmong(edits))]).toEqual(["late"]);
 });
 
+test("a rebase puts a file aside in a linked worktree, too", async () => {
+  const folder = join(temporaryFolder(), "side");
+  git("-C", repositoryWith(["aside", "other"]), "worktree", "add", "-q", folder);
+  const editedMs = Date.now() - hourMs;
+  writeFileSync(join(folder, "aside"), "2");
+  vi.stubEnv("GIT_SEQUENCE_EDITOR", "echo break >");
+  git("-C", folder, "rebase", "-i", "--autostash", "HEAD");
+  const areas = ["worktree:side/aside", "worktree:side/other"];
+  expect(await cleanAmong(areas, editedMs, folder)).toEqual(["worktree:side/other"]);
+});
+
 test("a file with a blank name does not stand for its folder", () => {
   expect([" ", "src/ "].map((path) => new Worktree(cwd).areaOf(path))).toEqual([undefined, undefined]);
 });

@@ -27,9 +27,6 @@ const openFilesMax = 32;
 /** Links may form a circle. */
 const linksMax = 8;
 
-/** The newest stash, its untracked files, and what an unfinished merge or rebase has put aside. */
-const stashes = ["refs/stash", "refs/stash^3", "MERGE_AUTOSTASH", "rebase-merge/autostash"];
-
 /** The runs of git that we no longer wait for, by folder and words. We don't start them again meanwhile. */
 const overdue = new Set<string>();
 
@@ -206,6 +203,10 @@ async function putAside(
   files: readonly { readonly path: string; readonly editedMs: number }[],
 ): Promise<readonly string[]> {
   const [paths, times] = [files.map(({ path }) => path), files.map(({ editedMs }) => editedMs)];
+  const { root, worktree } = projectAt(cwd);
+  const own = worktree === undefined || root !== cwd ? "" : `worktrees/${worktree}/`;
+  // The newest stash, its untracked files, and what an unfinished merge or rebase has put aside.
+  const stashes = ["refs/stash", "refs/stash^3", "MERGE_AUTOSTASH", `${own}rebase-merge/autostash`];
   const inStashes = ["--no-walk", "--ignore-missing", "-m", "--first-parent", ...stashes, "--", ...paths];
   const [stashed = paths, committed, staged, [lock = ""] = [], stats] = await Promise.all([
     filesOfCommits(cwd, Math.floor(Math.min(...times) / 1000), inStashes),
