@@ -2,7 +2,7 @@
 import { symlinkSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../test/support/runtime.ts";
-import { denied, isPresent } from "./access.ts";
+import { denied, isPresent, unusable } from "./access.ts";
 import { listenError } from "./port-holder.ts";
 
 test.runIf(process.platform !== "win32")("chown gets a plain uid for a user that /etc/passwd lacks", () => {
@@ -36,4 +36,13 @@ test.runIf(process.platform !== "win32")(
 test("a socket that finds no room on the disk is not blamed on a host's name", () => {
   const cause = Object.assign(new Error("listen ENOSPC"), { code: "ENOSPC" });
   expect(listenError(cause, "data/agent.sock", "").code).toBe("DISK_FULL");
+});
+
+test.each([
+  ["listen", "ENOTSUP", "lacks Unix sockets"],
+  ["chmod", "EINVAL", "lacks Unix sockets"],
+  ["fsync", "EINVAL", "Check that it is on a local disk"],
+])("after %s with %s, the hint says: %s", (syscall, code, hint) => {
+  const error = unusable(".quorate", Object.assign(new Error(code), { syscall, code }));
+  expect(error).toHaveProperty("hint", expect.stringContaining(hint));
 });

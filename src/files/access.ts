@@ -72,7 +72,13 @@ export function diskCodeOf({ code, errno }: NodeJS.ErrnoException): string | und
   return errno === -constants.errno.EDQUOT ? "EDQUOT" : "EIO";
 }
 
+const noSockets =
+  "Its file system lacks Unix sockets, like a Windows drive in WSL or a Mac's folder in a container. Name a folder on a local disk, with QUORATE_DATA for example.";
+
+/** By the error's code, or by its system call and code. */
 const hints: Readonly<Record<string, string>> = {
+  "listen ENOTSUP": noSockets,
+  "chmod EINVAL": noSockets,
   ELOOP: "A link on that path leads back to itself: correct it.",
   ENAMETOOLONG: "Choose a shorter name.",
   EFBIG: "Raise the limit on the size of files (ulimit -f).",
@@ -96,7 +102,9 @@ export function unusable(path: string, cause: unknown): unknown {
   return notDone(
     "DENIED",
     `${path} can't be used: ${error.message}.`,
-    hints[error.code] ?? "Check that it is on a local disk, who owns it, and what its permissions are.",
+    hints[`${error.syscall} ${error.code}`] ??
+      hints[error.code] ??
+      "Check that it is on a local disk, who owns it, and what its permissions are.",
     cause,
   );
 }
