@@ -347,6 +347,12 @@ describe("the lock of a folder on macOS", { timeout: 30_000 }, () => {
     expect(await holder?.isAlive()).toBe(false);
   });
 
+  test("is held, but its id is not trusted, if a sandbox forbids the connection", async () => {
+    const { path } = await heldOnMac();
+    failConnections("EPERM");
+    expect((await LockHolder.of(path))?.isInSight).toBe(false);
+  });
+
   test.each(["EINVAL", "ENOTSOCK"])(
     "is free after kill -9 if the socket's long path gives %s",
     async (code) => {

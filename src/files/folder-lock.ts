@@ -294,8 +294,9 @@ async function presenceOf(
   // The socket of an ending process may still accept connections for a moment.
   if (hasLocalPid(owner) && !isRunning(owner)) return undefined;
   const answer = await probeSocket(folder, basename(owner.socket));
-  if (hasLocalPid(owner)) return answer === "open" || hasOpen(owner, folder) ? "inSight" : undefined;
-  if (answer === "open") return hasPlainPid(owner) ? "inSight" : "hidden";
+  const isOpen = answer === "open" || answer === "mayBeOpen";
+  if (hasLocalPid(owner)) return isOpen || hasOpen(owner, folder) ? "inSight" : undefined;
+  if (isOpen) return answer === "open" && hasPlainPid(owner) ? "inSight" : "hidden";
   if (isSameKernel(owner)) {
     // On macOS a socket also refuses while 128 connections wait. On Windows a pipe seems gone if we reach the folder through a share.
     if (hasPlainPid(owner) ? !isPlainPidRunning(owner) : answer === "shut") return undefined;
@@ -312,7 +313,8 @@ async function presenceOf(
 async function refuseIfSocketAccepts(folder: string): Promise<void> {
   for (const name of readdirSync(folder).filter(isLockSocket)) {
     // oxlint-disable-next-line no-await-in-loop -- hardly ever more than one
-    if ((await probeSocket(folder, basename(name, ".path"))) !== "open") continue;
+    const answer = await probeSocket(folder, basename(name, ".path"));
+    if (answer === "shut" || answer === "gone") continue;
     throw lockedBy(
       folder,
       "a process that has just taken it, or whose id is unknown",

@@ -57,8 +57,10 @@ export class LockSocket {
   }
 }
 
-/** Connects to the socket. `shut`: it refuses. `gone`: the file is missing, which may have other reasons. */
-export async function probeSocket(folder: string, name: string): Promise<"open" | "shut" | "gone"> {
+/** `mayBeOpen`: a permission is missing, or the queue is full because the process is stopped. `shut`: it refuses. `gone`: its file is missing. */
+type SocketState = "open" | "mayBeOpen" | "shut" | "gone";
+
+export async function probeSocket(folder: string, name: string): Promise<SocketState> {
   let socket: Socket | undefined;
   try {
     socket = throughShortPath(findSocketPath(folder, name), (path) => connect(path));
@@ -67,9 +69,8 @@ export async function probeSocket(folder: string, name: string): Promise<"open" 
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ECONNREFUSED") return "shut";
-    // Other errors count as open: a missing permission proves nothing, and a full queue means that the process is stopped.
     // A long path that we may not shorten gives EINVAL, or ENOTSOCK where Node cuts it short.
-    return ["ENOENT", "EINVAL", "ENOTSOCK"].includes(code ?? "") ? "gone" : "open";
+    return ["ENOENT", "EINVAL", "ENOTSOCK"].includes(code ?? "") ? "gone" : "mayBeOpen";
   } finally {
     socket?.destroy();
   }
