@@ -195,8 +195,8 @@ async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly
 }
 
 /**
- * The paths whose changes may come back: from a stash, or at the end of a commit, while which `pre-commit` hides unstaged ones.
- * Not those that were committed since their edit.
+ * The paths whose changes may come back, unless they were committed since their edit. They are stashed, or a commit is under way:
+ * `pre-commit` hides unstaged changes while it runs.
  */
 async function putAside(
   cwd: string,
