@@ -11,6 +11,7 @@ import { nearestWith, type Project, projectAt, withParents } from "../client/pro
 import { dataFolderName } from "../client/find-socket.ts";
 import { realPath } from "../files/access.ts";
 import { grouped } from "../platform/grouped.ts";
+import { inBatches } from "../platform/turns.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
 
@@ -145,11 +146,8 @@ export class Worktree {
       return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, digest, isLink, isClean }];
     };
     // Git lists a folder only if it is a nested repository.
-    const left = [...paths, ...cleaned].filter((path) => !path.endsWith("/"));
-    const stamps: [string, FileStamp][] = [];
-    // oxlint-disable-next-line no-await-in-loop -- a few files at a time
-    while (left.length > 0) stamps.push(...(await Promise.all(left.splice(0, openFilesMax).map(stampOf))));
-    return new Map(stamps);
+    const files = [...paths, ...cleaned].filter((path) => !path.endsWith("/"));
+    return new Map(await inBatches(files, openFilesMax, async (some) => Promise.all(some.map(stampOf))));
   }
 
   /** The files of the commits that were made here after that time. Git counts whole seconds. */
@@ -244,6 +242,7 @@ async function git(cwd: string, words: readonly string[]): Promise<readonly stri
   if (overdue.has(key)) return undefined;
   try {
     const run = promisify(execFile)("git", [...quiet, ...words], { cwd, env, timeout: hangMs });
+    // This wait must end first. If we stood still, Node's timeout drops git's output and still reports success.
     const ended = await Promise.race([run, sleep(gitMsMax, undefined, { ref: false })]);
     if (ended === undefined) {
       overdue.add(key);
