@@ -44,6 +44,8 @@ const engineFlags = process.versions.node.startsWith("20.")
 const everywhere = {
   // With all seeds, a test plays four times as many.
   testTimeout: playsAllSeeds ? 100_000 : 20_000,
+  // Hooks start servers and remove their folders. On a slow disk, removing that of Postgres takes longer than the default of 10 s.
+  hookTimeout: 120_000,
   // The default of one second is too short for a busy machine.
   expect: { poll: { timeout: 10_000 } },
   // To load the sources anew for each file takes as long as most of the tests in them.

@@ -102,8 +102,9 @@ async function queryAt<Row extends object>(url: string, text: string): Promise<R
   }
 }
 
+/** Waits for two minutes, because Postgres syncs each of its thousands of files after a crash. */
 async function answering(url: string, child: ChildProcess): Promise<ChildProcess> {
-  for (let attempt = 0; attempt < 600 && child.exitCode === null; attempt++) {
+  for (let attempt = 0; attempt < 2_400 && child.exitCode === null; attempt++) {
     if (await queryAt(url, "SELECT 1").catch(() => false)) return child;
     await sleep(50);
   }

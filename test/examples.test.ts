@@ -34,7 +34,7 @@ beforeAll(() => {
   // The build is incremental, so this is quick if nothing has changed.
   spawnSync(process.execPath, [join(root, "tools", "build.mjs")], { cwd: root });
   if (!existsSync(join(root, "dist", "index.js"))) throw new Error("the package could not be built");
-}, 120_000);
+});
 
 afterAll(() => rmSync(empty, { recursive: true, force: true }));
 

@@ -23,7 +23,7 @@ async function placeOf(name: string): Promise<{ url: string; admin: (text: strin
 }
 
 describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () => {
-  beforeAll(async () => void (postgres = await startPostgres(tmpdir())), 60_000);
+  beforeAll(async () => void (postgres = await startPostgres(tmpdir())));
   afterAll(async () => postgres.stop());
 
   test("E5: a replica stays through the restore of a dump, until it can stop the folder", async () => {

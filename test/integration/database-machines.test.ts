@@ -21,7 +21,7 @@ describe.skipIf(missing !== undefined)("a group with a user's machine", { timeou
   beforeAll(async () => {
     ensureBuilt();
     postgres = await startPostgres(tmpdir());
-  }, 120_000);
+  });
   afterAll(async () => postgres.stop());
 
   test("E10: ends a replica that lacks the machine, and goes on at the next one", async () => {

@@ -53,7 +53,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     ensureBuilt();
     [postgres, etcd] = await Promise.all([startPostgres(tmpdir()), startEtcd(tmpdir())]);
     pooler = await postgres.startPooler();
-  }, 120_000);
+  });
   afterAll(async () => void (await Promise.all([postgres.stop(), etcd.stop()])));
 
   describe.each(["PgBouncer", "etcd"] as const)("in %s", (engine) => {

@@ -17,7 +17,7 @@ const programs: Running[] = [];
 beforeAll(async () => {
   place = new Workplace();
   ({ pids: agents } = await place.up("--agents", "3"));
-}, 60_000);
+});
 afterAll(async () => {
   for (const { child } of programs) child.kill("SIGKILL");
   await place[Symbol.asyncDispose]();

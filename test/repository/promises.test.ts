@@ -75,7 +75,7 @@ beforeAll(() => {
   const compiler = join(repository, "node_modules/typescript/bin/tsc");
   const { stdout } = spawnSync(process.execPath, [compiler, "-p", folder], { cwd: folder, encoding: "utf8" });
   refused = new Set([...stdout.matchAll(/^([\w/-]+\.ts)\(/gm)].map((match) => match[1] ?? ""));
-}, 60_000);
+});
 
 afterAll(() => {
   rmSync(folder, { recursive: true, force: true });

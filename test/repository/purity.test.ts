@@ -203,7 +203,7 @@ beforeAll(() => {
     const match = /^src\/(.+?)\(\d+,\d+\): error (.*)$/.exec(line.replaceAll("\\", "/"));
     if (match !== null) add(compiled, match[1] ?? "", match[2] ?? "");
   }
-}, 60_000);
+});
 
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 

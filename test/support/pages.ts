@@ -16,7 +16,7 @@ let browser: Browser;
 export function withBrowser(): void {
   beforeAll(async () => {
     browser = await startChromium();
-  }, 60_000);
+  });
   afterAll(async () => browser.close());
   afterEach(async () => {
     await Promise.all(browser.contexts().map(async (context) => context.close()));
