@@ -86,6 +86,7 @@ describe.runIf(process.features.require_module)("the loader and its cache", { ti
     const flagsModule = compiled(new URL("../../src/cli/start/engine-flags.ts", import.meta.url));
     const script = `import { cachedDataVersionTag, getHeapStatistics } from "node:v8";
       import { setAgentFlags } from "${pathToFileURL(flagsModule).href}";
+      process.execPath = "node"; // as without /proc
       setAgentFlags();
       console.log(cachedDataVersionTag(), getHeapStatistics().heap_size_limit);`;
     const [plain = [], limited = []] = [[], agentNodeFlags].map((flags) =>

@@ -24,7 +24,8 @@ const builtinModules =
 export function setAgentFlags(): void {
   // Agents are started with this flag. V8 has sized the heap by now, so the limit stays.
   setFlagsFromString("--max-semi-space-size=0");
-  const load = createRequire(process.execPath);
+  // Any absolute path will do. Without /proc, `process.execPath` is not one.
+  const load = createRequire("/");
   for (const name of builtinModules.split(" ")) load(`node:${name}`);
   for (const [flag, value] of Object.entries(engineFlags)) {
     const isChosen = process.execArgv.some((chosen) => chosen.startsWith(flag));
