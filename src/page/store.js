@@ -18,6 +18,7 @@ const answerMsMax = 6000;
 /** Longer than a double tap, whose second half may land on the dialog's button. */
 const unarmedMs = 500;
 export const rowsAtFirst = 50;
+const storage = openStorage();
 
 export const state = {
   overview: /** @type {Overview | undefined} */ (undefined),
@@ -35,6 +36,18 @@ export const state = {
   search: "",
   rows: rowsAtFirst,
 };
+
+/** A browser that blocks cookies throws, and an app's web view may have `null`. Then a sign-in lasts until the page is left. */
+function openStorage() {
+  try {
+    localStorage.getItem(nameKey);
+    return localStorage;
+  } catch {
+    /** @type {Map<string, string>} */
+    const kept = new Map();
+    return { getItem: kept.get.bind(kept), setItem: kept.set.bind(kept), removeItem: kept.delete.bind(kept) };
+  }
+}
 
 /** @type {() => void} */
 let draw = () => {};
@@ -65,24 +78,24 @@ class Problem extends Error {
 }
 
 export function token() {
-  return localStorage.getItem(tokenKey) ?? undefined;
+  return storage.getItem(tokenKey) ?? undefined;
 }
 
 /** All tabs of a browser share this. */
 function identity() {
-  return token() ?? localStorage.getItem(nameKey);
+  return token() ?? storage.getItem(nameKey);
 }
 
 /** The proven name, or else the one that the person has typed. Only an admin is taken at its word. */
 export function ownName() {
   const { name, role = "admin" } = state.overview?.me ?? {};
-  return name ?? (role === "admin" ? (localStorage.getItem(nameKey) ?? undefined) : undefined);
+  return name ?? (role === "admin" ? (storage.getItem(nameKey) ?? undefined) : undefined);
 }
 
 /** Asks the agent first: under a name that it refuses, the page could not even offer to change it. @param {string} name */
 export async function takeName(name) {
   await request("overview", { as: name, rows: "0" }, undefined);
-  localStorage.setItem(nameKey, name);
+  storage.setItem(nameKey, name);
   return "";
 }
 
@@ -197,7 +210,7 @@ export async function send(act) {
 export async function signIn(name, code) {
   const answer = await request("login", {}, undefined, { name, code });
   const old = token();
-  localStorage.setItem(tokenKey, String(answer["token"]));
+  storage.setItem(tokenKey, String(answer["token"]));
   // The old token would stay valid, and take the place of one of its name's other browsers.
   if (old !== undefined) await request("logout", {}, undefined, { token: old }).catch(() => {});
   history.replaceState(null, "", location.pathname + location.search);
@@ -206,6 +219,6 @@ export async function signIn(name, code) {
 
 export async function signOut() {
   await request("logout", {}, undefined, { token: token() });
-  localStorage.removeItem(tokenKey);
+  storage.removeItem(tokenKey);
   return "You are signed out.";
 }

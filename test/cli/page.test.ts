@@ -61,7 +61,11 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
         { whenAsked: "wait" },
       );
     const link = await linkFor("ann");
-    const preview = await open(await newContext(), link);
+    const blocking = await newContext();
+    await blocking.addInitScript(
+      `Object.defineProperty(window, "localStorage", { get() { throw new DOMException("", "SecurityError"); } })`,
+    );
+    const preview = await open(blocking, link);
     const page = await signedIn(link);
     await page.goto(link);
     await page.getByRole("link", { name: "Stay signed in as ann" }).click();
