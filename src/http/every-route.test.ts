@@ -81,6 +81,7 @@ test("map and decisions", async () => {
 
 test("leases and gates", async () => {
   const { token } = await call("PUT /v1/leases/{name}?claim=one", ["deploy"]);
+  await call(`PUT /v1/leases/{name}?claim=one&token=${token}`, ["deploy"]);
   await call("GET /v1/leases");
   await call("GET /v1/leases/{name}", ["deploy"]);
   expect(await call("POST /v1/leases/{name}/evict", ["deploy"], { token })).toMatchObject({ evicted: true });

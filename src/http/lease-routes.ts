@@ -25,9 +25,17 @@ const lease = {
   name: v.string(),
   places: v.number(),
   holders: v.array(
-    v.object({ holder: v.string(), token, place: v.number(), sinceMs: v.number(), untilMs: v.number() }),
+    v.object({
+      holder: v.string(),
+      token,
+      place: v.number(),
+      sinceMs: v.number(),
+      untilMs: v.number(),
+      heardAtMs: v.optional(v.number()),
+    }),
   ),
   waiting: v.number(),
+  inLine: v.optional(v.array(v.string())),
 };
 const query = {
   ...claiming,

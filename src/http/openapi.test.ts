@@ -38,6 +38,9 @@ test.each([
   ["/v1/gates/{name}/begin", "post.responses.409", "inDoubt"],
   ["/v1/map/{key}", "get.responses.404", "next"],
   ["/v1/motions/{name}/outcome", "get.responses.200", "leftOut"],
+  ["/v1/keys", "get.responses.200", "clients"],
+  ["/v1/keys", "get.responses.200", "mechanism"],
+  ["/v1/leases/{name}", "get.responses.200", "inLine"],
   ["/v1/queues", "get.responses.200", "delayed"],
 ])("%s describes in %s what clients act on, such as %s", (path, place, word) => {
   const { paths } = openApi(routes) as { readonly paths: Readonly<Record<string, unknown>> };

@@ -108,9 +108,12 @@ export const proofRoutes: readonly Route[] = [
     path: "/v1/keys",
     state: "statements",
     does: "Returns the public keys that verify certificates.",
-    answer: v.looseObject({
+    answer: v.object({
+      format: v.number(),
       cluster: v.string(),
       agents: v.array(v.object({ id: v.string(), publicKey: v.string() })),
+      mechanism: v.string(),
+      clients: v.record(v.string(), v.array(v.string())),
     }),
     run: async (request) =>
       decodeJson(await request.group().log.state.statements.keys(callOf(request))) as object,
