@@ -69,6 +69,15 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
   \`application/json\`. Otherwise the call never returns, and keeps its lock.
 - **PHP's \`fopen\`** holds events back unless you set \`protocol_version\` to 1.0.
 
+## Generated clients
+
+- **Answers can have more fields** than the document names: gates, certificates and the status do. openapi-generator's Go and Java clients
+  refuse those, unless you generate with \`disallowAdditionalPropertiesIfNotPresent=false\`.
+- **openapi-fetch** types an answer that can be a stream as its object or a string. For the object alone, write
+  \`\` createClient<paths, \`application/\${string}\`>() \`\`.
+- **openapi-python-client** 0.29 fails on the outcome of a motion, whose field \`cast\` hides \`typing.cast\`. Rename that variable in the
+  generated models. For the body \`None\` it sends nothing, and gets 400.
+
 ## Query parameters
 
 All requests take these in their query:
