@@ -1,9 +1,10 @@
-/** What a process sees while it waits for a lock whose owner runs under another kernel. */
-import { rmSync, utimesSync, writeFileSync } from "node:fs";
+/** What a process sees of a lock's owner that runs under another kernel, or in an emulator. */
+import fs, { rmSync, utimesSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { setTimeout } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { temporaryFolder } from "../../test/support/runtime.ts";
-import { isSilent, ownerPath } from "./lock-owner.ts";
+import { describeSelf, isRunning, isSilent, ownerPath } from "./lock-owner.ts";
 
 test("an owner file that another waiter removes by taking over counts as changed", async () => {
   const folder = temporaryFolder();
@@ -24,3 +25,23 @@ test("the time that the waiter stood still does not count, since the owner may h
   utimesSync(ownerPath(folder, 3), 1, 1);
   expect(await silent).toBe(false);
 });
+
+test.runIf(process.platform === "linux")(
+  "others find an owner running although QEMU makes up its start time",
+  () => {
+    const { readFileSync } = fs;
+    const madeUp = ["/proc/self/stat", `/proc/${process.pid}/stat`];
+    const reading = vi
+      .spyOn(fs, "readFileSync")
+      .mockImplementation((path, options) =>
+        madeUp.includes(String(path))
+          ? `${process.pid} (node)${" 0".repeat(42)}`
+          : readFileSync(path, options),
+      );
+    syncBuiltinESMExports();
+    const owner = { ...describeSelf("data"), socket: "", released: false };
+    reading.mockRestore();
+    syncBuiltinESMExports();
+    expect(isRunning(owner)).toBe(true);
+  },
+);

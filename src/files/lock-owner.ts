@@ -229,7 +229,9 @@ function statOf(
   pid: number | "self",
 ): { isZombie: boolean; threads: number; startedAt: string | undefined } | undefined {
   try {
-    const text = readFileSync(`/proc/${pid}/stat`, "utf8");
+    // Ask the main thread. QEMU, which runs containers of other CPUs, makes up the `stat` of its own process, with another start time.
+    const thread = pid === "self" ? readlinkSync("/proc/self") : pid;
+    const text = readFileSync(`/proc/${pid}/task/${thread}/stat`, "utf8");
     // The second field is the program's name in brackets and may contain anything. The state is the third field.
     const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
     return {
