@@ -40,6 +40,9 @@ test("a socket that finds no room on the disk is not blamed on a host's name", (
 
 test.each([
   ["listen", "ENOTSUP", "lacks Unix sockets"],
+  ["listen", "EIO", "lacks Unix sockets"],
+  ["listen", "EPERM", "lacks Unix sockets"],
+  ["write", "EIO", "The disk failed"],
   ["chmod", "EINVAL", "lacks Unix sockets"],
   ["fsync", "EINVAL", "Check that it is on a local disk"],
 ])("after %s with %s, the hint says: %s", (syscall, code, hint) => {

@@ -73,11 +73,14 @@ export function diskCodeOf({ code, errno }: NodeJS.ErrnoException): string | und
 }
 
 const noSockets =
-  "Its file system lacks Unix sockets, like a Windows drive in WSL or a Mac's folder in a container. Name a folder on a local disk, with QUORATE_DATA for example.";
+  "Its file system probably lacks Unix sockets, like exFAT, a Windows drive in WSL, or a Mac's folder in a container. Name a folder on a local disk, with QUORATE_DATA for example.";
 
 /** By the error's code, or by its system call and code. */
 const hints: Readonly<Record<string, string>> = {
   "listen ENOTSUP": noSockets,
+  // FUSE answers so if its program makes a plain file instead.
+  "listen EIO": noSockets,
+  "listen EPERM": `${noSockets} A sandbox may forbid sockets, too.`,
   "chmod EINVAL": noSockets,
   ELOOP: "A link on that path leads back to itself: correct it.",
   ENAMETOOLONG: "Choose a shorter name.",
