@@ -1,4 +1,4 @@
-/** Goal: `members add` can be repeated after it was killed. Method: a lock holder that ends while the command looks at it. */
+/** Goal: `members add` reuses only a newcomer's own folder, also after it was killed. Method: folders and lock holders made by hand. */
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
@@ -16,4 +16,16 @@ test("a newcomer that is about to end does not count as running", async () => {
   // With keys, the command refuses as soon as it finds an agent to start.
   const newcomers = { ids: ["b"], folder, reach: { credentials: {} }, members: [] } as unknown as Newcomers;
   await expect(startNewcomers(newcomers, {} as CommandContext)).rejects.toThrow("b has none");
+});
+
+test("a newcomer does not get the folder of another agent, as a disk that ignores case would give it", async () => {
+  const folder = temporaryFolder();
+  createDataFolder(join(folder, "B"), { agent: "b" });
+  const newcomers = {
+    ids: ["B"],
+    folder,
+    reach: { credentials: {} },
+    members: ["b"],
+  } as unknown as Newcomers;
+  await expect(startNewcomers(newcomers, {} as CommandContext)).rejects.toThrow("has the data of b");
 });

@@ -5,6 +5,7 @@ import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
 import { groupDefault, agentId } from "../../core/ids.ts";
 import type { AgentAddress, ClusterFile } from "../../files/cluster-file.ts";
 import { hostedMechanisms } from "../../driver/group-options.ts";
+import { readIdentity } from "../../files/data-folder.ts";
 import { LockHolder } from "../../files/folder-lock.ts";
 import { clusterIdFrom } from "../../files/cluster-id.ts";
 import type { StatusReport } from "../../net/client-wire.ts";
@@ -156,6 +157,10 @@ async function makeFolders(
   for (const id of ids) {
     const dataFolder = join(folder, id);
     const isThere = isAgentFolder(dataFolder);
+    // Some disks ignore the case of names.
+    const owner = isThere ? readIdentity(dataFolder).agent : id;
+    if (owner !== id)
+      throw refusal("DATA_EXISTS", `${dataFolder} has the data of ${owner}.`, "Choose another name.");
     // A member must not restart empty, because it would have forgotten its votes.
     if (members.includes(id) && !isThere) {
       throw refusal(
