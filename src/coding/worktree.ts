@@ -1,11 +1,8 @@
 /** One checkout of a project: the areas of its files, and what git says has changed. */
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readlinkSync, type Stats, statSync } from "node:fs";
 import { lstat, readFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
 
 import { nearestWith, type Project, projectAt, withParents } from "../client/project.ts";
 import { dataFolderName } from "../client/find-socket.ts";
@@ -14,11 +11,8 @@ import { grouped } from "../platform/grouped.ts";
 import { inBatches } from "../platform/turns.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
+import { committedAfter, gitStatus, putAside, trackedAmong } from "./git.ts";
 
-/** A hook must answer, so we stop waiting for git after this time. */
-const gitMsMax = 2000;
-/** We end git only if it hangs: Git LFS would keep the part of a large file that it has got, each time. */
-const hangMs = 600_000;
 /** With more changed files, checking each after every tool call would take too long. */
 const changesMax = 2000;
 /** We read at most this much of changed files after a tool call. The others are compared by their time. */
@@ -27,9 +21,6 @@ const readBytesMax = 16_000_000;
 const openFilesMax = 32;
 /** Links may form a circle. */
 const linksMax = 8;
-
-/** The runs of git that we no longer wait for, by folder and words. We don't start them again meanwhile. */
-const overdue = new Set<string>();
 
 const linked = /^worktree:[^/]+\/?/;
 
@@ -102,15 +93,13 @@ export class Worktree {
     for (const [root, those] of grouped(files, (file) => file.root)) {
       const paths = those.map(({ path }) => path);
       // oxlint-disable-next-line no-await-in-loop -- one repository at a time
-      const [changed, listed] = await Promise.all([
+      const [changed, tracked] = await Promise.all([
         gitStatus(root, ["--", ...paths]),
-        git(root, ["ls-files", "-vz", "--", ...paths]),
+        trackedAmong(root, paths),
       ]);
       // If git spells a name differently, we can't tell which file it means.
       if (changed === undefined || !changed.every((path) => anyOverlap([path], paths))) continue;
-      // `H`: git compares the file. It never shows a change in one that is ignored, in `.git`, or marked as with `--skip-worktree`.
-      const isWatched = (path: string): boolean =>
-        listed?.includes(`H ${path}`) === true || !existsSync(join(root, path));
+      const isWatched = (path: string): boolean => tracked.includes(path) || !existsSync(join(root, path));
       const unchanged = those.filter(({ path }) => isWatched(path) && !anyOverlap([path], changed));
       if (unchanged.length === 0) continue;
       // oxlint-disable-next-line no-await-in-loop -- one repository at a time
@@ -185,71 +174,4 @@ function sharedProjectAt(folder: string): Project {
 /** The area without its worktree prefix. */
 export function inAnyWorktree(area: string): string {
   return area.replace(linked, "") || ".";
-}
-
-async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly string[] | undefined> {
-  const status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
-  return (await git(cwd, [...status, ...more]))?.map((line) => line.slice(3));
-}
-
-/**
- * The paths whose changes may come back, unless they were committed since their edit. They are stashed, or a commit is under way:
- * `pre-commit` hides unstaged changes while it runs.
- */
-async function putAside(
-  cwd: string,
-  files: readonly { readonly path: string; readonly editedMs: number }[],
-): Promise<readonly string[]> {
-  const [paths, times] = [files.map(({ path }) => path), files.map(({ editedMs }) => editedMs)];
-  const { root, worktree } = projectAt(cwd);
-  const own = worktree === undefined || root !== cwd ? "" : `worktrees/${worktree}/`;
-  // The newest stash, its untracked files, and what an unfinished merge or rebase has put aside.
-  const stashes = ["refs/stash", "refs/stash^3", "MERGE_AUTOSTASH", `${own}rebase-merge/autostash`];
-  const inStashes = ["--no-walk", "--ignore-missing", "-m", "--first-parent", ...stashes, "--", ...paths];
-  const [stashed = paths, committed, staged, [lock = ""] = [], stats] = await Promise.all([
-    filesOfCommits(cwd, Math.floor(Math.min(...times) / 1000), inStashes),
-    committedAfter(cwd, Math.max(...times)),
-    git(cwd, ["diff", "--cached", "--name-only", "-z"]),
-    git(cwd, ["rev-parse", "--git-path", "index.lock"]),
-    Promise.all(paths.map(async (path) => lstat(join(cwd, path)).catch(() => undefined))),
-  ]);
-  // `git commit FILE` stages in an index of its own, and locks the real one.
-  const mayCommit = staged?.length !== 0 || existsSync(resolve(cwd, lock.trimEnd()));
-  const undone = paths.filter((_, at) => mayCommit && (stats[at]?.ctimeMs ?? 0) > times[at]!);
-  return [...stashed, ...undone].filter((path) => !committed?.includes(path));
-}
-
-async function committedAfter(cwd: string, timeMs: number): Promise<readonly string[] | undefined> {
-  return filesOfCommits(cwd, Math.ceil(timeMs / 1000), ["-g", "--grep-reflog=^commit"]);
-}
-
-async function filesOfCommits(
-  cwd: string,
-  sinceSeconds: number,
-  commits: readonly string[],
-): Promise<readonly string[] | undefined> {
-  const files = ["--format=", "--name-only", "-z", "--no-renames", "--no-show-signature"];
-  return git(cwd, ["log", `--since=@${sinceSeconds}`, ...files, ...commits]);
-}
-
-/** The lines of a command with `-z`. Undefined if it fails or is slow. */
-async function git(cwd: string, words: readonly string[]): Promise<readonly string[] | undefined> {
-  // Take no lock, which could make a commit fail, and start no file system monitor.
-  const quiet = ["--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor=false"];
-  // If a git hook has started this process, these would name its repository.
-  const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_INDEX_FILE: undefined };
-  const key = [cwd, ...words].join("\0");
-  if (overdue.has(key)) return undefined;
-  try {
-    const run = promisify(execFile)("git", [...quiet, ...words], { cwd, env, timeout: hangMs });
-    // This wait must end first. If we stood still, Node's timeout drops git's output and still reports success.
-    const ended = await Promise.race([run, sleep(gitMsMax, undefined, { ref: false })]);
-    if (ended === undefined) {
-      overdue.add(key);
-      void run.catch(() => {}).then(() => overdue.delete(key));
-    }
-    return ended?.stdout.split("\0").filter(Boolean);
-  } catch {
-    return undefined;
-  }
 }
