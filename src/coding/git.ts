@@ -12,9 +12,11 @@ import { projectAt } from "../client/project.ts";
 const gitMsMax = 2000;
 /** We end git only if it hangs: Git LFS would keep the part of a large file that it has got, each time. */
 const hangMs = 600_000;
+/** With so many overdue runs in a folder, we start no more there. */
+const overdueMax = 4;
 
-/** The runs of git that we no longer wait for, by folder and words. We don't start them again meanwhile. */
-const overdue = new Set<string>();
+/** The runs of git that we no longer wait for, with their folders. We don't start them again meanwhile. */
+const overdue = new Map<string, string>();
 
 /** The paths that differ from the last commit. */
 export async function gitStatus(
@@ -68,7 +70,9 @@ async function filesOfCommits(
   commits: readonly string[],
 ): Promise<readonly string[] | undefined> {
   const files = ["--format=", "--name-only", "-z", "--no-renames", "--no-show-signature"];
-  return git(cwd, ["log", `--since=@${sinceSeconds}`, ...files, ...commits]);
+  // A user's settings could hide the files of a stash, which is a merge with a root commit.
+  const defaults = ["-c", "log.showRoot=true", "-c", "log.diffMerges=separate"];
+  return git(cwd, [...defaults, "log", `--since=@${sinceSeconds}`, ...files, ...commits]);
 }
 
 /** The lines of a command with `-z`. */
@@ -78,13 +82,14 @@ async function git(cwd: string, words: readonly string[]): Promise<readonly stri
   // If a git hook has started this process, these would name its repository.
   const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_INDEX_FILE: undefined };
   const key = [cwd, ...words].join("\0");
-  if (overdue.has(key)) return undefined;
+  const overdueHere = [...overdue.values()].filter((folder) => folder === cwd);
+  if (overdue.has(key) || overdueHere.length >= overdueMax) return undefined;
   try {
     const run = promisify(execFile)("git", [...quiet, ...words], { cwd, env, timeout: hangMs });
     // This wait must end first. If we stood still, Node's timeout drops git's output and still reports success.
     const ended = await Promise.race([run, sleep(gitMsMax, undefined, { ref: false })]);
     if (ended === undefined) {
-      overdue.add(key);
+      overdue.set(key, cwd);
       void run.catch(() => {}).then(() => overdue.delete(key));
     }
     return ended?.stdout.split("\0").filter(Boolean);

@@ -42,6 +42,9 @@ test("a file whose changes were stashed since its edit is not clean", async () =
   // No commit is that late, whatever second the test runs in.
   const editedMs = Date.now() + hourMs;
   dateCommits(editedMs);
+  // With these settings of a user, `git log` lists no files for a stash.
+  git("config", "log.showRoot", "false");
+  git("config", "log.diffMerges", "off");
   for (const name of ["plain", "new"]) writeFileSync(join(cwd, name), "2");
   git("stash", "-u");
   expect(await cleanSince(editedMs)).toEqual(["absent"]);
@@ -149,22 +152,25 @@ test("few changed files are open at once, so that the agent has descriptors left
 test.skipIf(process.platform === "win32")(
   "a slow git runs once, and its filter gets the whole file",
   async () => {
-    const folder = join(cwd, "slow");
-    const [go, sizes, content] = [join(folder, ".git/go"), join(folder, ".git/sizes"), "1".repeat(1_000_000)];
-    git("init", "-q", folder);
-    writeFileSync(join(folder, "large"), content);
-    git("-C", folder, "add", "large");
-    writeFileSync(join(folder, ".gitattributes"), "large filter=slow");
-    const wait = "while [ -d .git ] && [ ! -e .git/go ]; do sleep 0.05; done";
-    git("-C", folder, "config", "filter.slow.clean", `echo run >> .git/sizes; ${wait}; wc -c >> .git/sizes`);
-    utimesSync(join(folder, "large"), 1, 1);
-    const tree = new Worktree(folder);
+    const { tree, go, sizes } = slowRepository("slow");
     expect([await tree.changes(), await tree.changes()]).toEqual([undefined, undefined]);
     writeFileSync(go, "");
     await expect.poll(() => readFileSync(sizes, "utf8")).toMatch(/^run\s+1000000\n/);
     await expect.poll(async () => tree.changes()).toBeDefined();
   },
 );
+
+test.skipIf(process.platform === "win32")("runs of a git that hangs do not pile up", async () => {
+  const { tree, go, sizes } = slowRepository("hanging");
+  const ask = async (other: string) => cleanAmong(["large", other], Date.now(), tree.root);
+  const runs = () => readFileSync(sizes, "utf8").match(/run/g)?.length;
+  await Promise.all(["a", "b", "c", "d"].map(ask));
+  await expect.poll(runs).toBe(4);
+  expect(await ask("e")).toEqual([]);
+  expect(runs()).toBe(4);
+  writeFileSync(go, "");
+  await expect.poll(async () => ask("e")).toEqual(["e"]);
+});
 
 test("a process that stands still beyond git's time limit does not take changed files for clean", async () => {
   writeFileSync(join(cwd, "changed"), "1");
@@ -181,6 +187,19 @@ async function cleanAmong(
   folder = cwd,
 ): Promise<readonly string[]> {
   return [...(await new Worktree(folder).cleanAmong(new Map(areas.map((area) => [area, editedMs]))))];
+}
+
+/** A new repository, in which git waits at the file `large` until `go` exists. `sizes` logs each run of that filter. */
+function slowRepository(name: string): { tree: Worktree; go: string; sizes: string } {
+  const folder = join(cwd, name);
+  git("init", "-q", folder);
+  writeFileSync(join(folder, "large"), "1".repeat(1_000_000));
+  git("-C", folder, "add", "large");
+  writeFileSync(join(folder, ".gitattributes"), "large filter=slow");
+  const wait = "while [ -d .git ] && [ ! -e .git/go ]; do sleep 0.05; done";
+  git("-C", folder, "config", "filter.slow.clean", `echo run >> .git/sizes; ${wait}; wc -c >> .git/sizes`);
+  utimesSync(join(folder, "large"), 1, 1);
+  return { tree: new Worktree(folder), go: join(folder, ".git/go"), sizes: join(folder, ".git/sizes") };
 }
 
 /** Git dates its next commits and stashes at this time. */
