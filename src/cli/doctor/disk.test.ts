@@ -26,6 +26,14 @@ test("a probe syncs a few times, and leaves no file", async () => {
   expect(readdirSync(folder)).toEqual([]);
 });
 
+test.runIf(process.platform === "linux")(
+  "a file system that tells no size, like ramfs, is not full",
+  async () => {
+    const { freeBytes } = await probeDisk("/proc");
+    expect(issuesIn(diskFindings("disk", { ...good, freeBytes }))).toEqual([]);
+  },
+);
+
 test("a disk that hangs does not block the command, and no file is left either", async () => {
   const folder = temporaryFolder();
   vi.useFakeTimers({ toFake: ["setTimeout"] });

@@ -19,7 +19,8 @@ const roomProblemBytes: number = limits.segmentBytes * 2;
 export interface DiskProbe {
   /** The file system, if we know it. */
   readonly fileSystem: string | undefined;
-  readonly freeBytes: number;
+  /** Undefined if the file system tells no size, like ramfs and some of FUSE. */
+  readonly freeBytes: number | undefined;
   readonly probed: SyncProbeResult;
 }
 
@@ -56,10 +57,10 @@ const fileSystems: ReadonlyMap<number, FileSystem> = new Map<number, FileSystem>
 ]);
 
 export async function probeDisk(folder: string): Promise<DiskProbe> {
-  const { type, bsize, bavail } = await statfs(folder);
+  const { type, bsize, blocks, bavail } = await statfs(folder);
   return {
     fileSystem: process.platform === "linux" ? fileSystems.get(type)?.name : undefined,
-    freeBytes: bavail * bsize,
+    freeBytes: blocks === 0 ? undefined : bavail * bsize,
     probed: await probeSyncs(folder),
   };
 }
@@ -71,9 +72,10 @@ export function diskFindings(of: string, { fileSystem, freeBytes, probed }: Disk
     const general = "Keep data folders on a local disk; in a container, on a volume.";
     found.warning(`it is on ${kind.name}: ${kind.badFor}`, kind.toDo ?? general);
   }
-  const room = `${byteSize(freeBytes)} free`;
+  const room = `${byteSize(freeBytes ?? 0)} free`;
   const makeRoom = "Free some space, or move the folder while its agent is stopped.";
-  if (freeBytes < roomProblemBytes) found.problem(`only ${room}`, makeRoom);
+  if (freeBytes === undefined) found.fine("it does not tell its free space");
+  else if (freeBytes < roomProblemBytes) found.problem(`only ${room}`, makeRoom);
   else if (freeBytes < roomWarningBytes) found.warning(`only ${room}`, makeRoom);
   else found.fine(fileSystem === undefined ? room : `${fileSystem}, ${room}`);
   switch (probed.kind) {
