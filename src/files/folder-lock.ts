@@ -51,6 +51,7 @@ import {
   newestIn,
   ownerPath,
   ownersIn,
+  ownerText,
   readOwner,
   type Owner,
 } from "./lock-owner.ts";
@@ -88,6 +89,7 @@ export class FolderLock {
   #onChecked: OnLockChecked = () => {};
   #checkedAtMs = Date.now();
   #isRewriting = false;
+  #firstByte = " ";
   #released = false;
 
   private constructor(folder: string, number: number, owner: Owner, socket: LockSocket) {
@@ -126,7 +128,7 @@ export class FolderLock {
   loss(): QuorateError | undefined {
     try {
       const text = readFileSync(ownerPath(this.#folder, this.#number), "utf8");
-      return text === JSON.stringify(this.#owner) ? undefined : taken(this.#folder);
+      return text.trimStart() === JSON.stringify(this.#owner) ? undefined : taken(this.#folder);
     } catch (error) {
       // Other read errors don't say who owns the folder.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") return undefined;
@@ -170,13 +172,14 @@ export class FolderLock {
     this.#onChecked(loss);
   }
 
-  /** Writes an unchanged byte, to update the file's modification time. Asynchronous, because a disk may hang. */
+  /** Changes the white space at the start of the file. Asynchronous, because a disk may hang. */
   async #rewrite(): Promise<void> {
     if (this.#isRewriting) return;
     this.#isRewriting = true;
     try {
       await using file = await open(ownerPath(this.#folder, this.#number), "r+");
-      await file.write("{", 0);
+      this.#firstByte = this.#firstByte === " " ? "\t" : " ";
+      await file.write(this.#firstByte, 0);
     } catch {
       // The next check tries again, or finds that the lock is lost.
     }
@@ -186,7 +189,7 @@ export class FolderLock {
   #markReleased(): void {
     const temporary = join(this.#folder, `${this.#socket.name}.new`);
     try {
-      writeFileSync(temporary, JSON.stringify({ ...this.#owner, released: true }));
+      writeFileSync(temporary, ownerText({ ...this.#owner, released: true }));
       renameSync(temporary, ownerPath(this.#folder, this.#number));
     } finally {
       rmSync(temporary, { force: true });
@@ -327,7 +330,7 @@ async function refuseIfSocketAccepts(folder: string): Promise<void> {
 async function link(folder: string, owner: Owner, free: number): Promise<number> {
   const temporary = join(folder, `lock-${randomBytes(4).toString("hex")}.new`);
   try {
-    writeSynced(temporary, JSON.stringify(owner), 0o600);
+    writeSynced(temporary, ownerText(owner), 0o600);
     for (let attempt = 0, last = free; attempt < attemptsMax; attempt++) {
       const number = last + 1;
       if (linkOnce(temporary, ownerPath(folder, number))) {

@@ -2,9 +2,10 @@
 import fs, { rmSync, utimesSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { setTimeout } from "node:timers/promises";
-import { expect, test, vi } from "vitest";
-import { temporaryFolder } from "../../test/support/runtime.ts";
-import { describeSelf, isRunning, isSilent, ownerPath } from "./lock-owner.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { temporaryFolder, until } from "../../test/support/runtime.ts";
+import { FolderLock } from "./folder-lock.ts";
+import { describeSelf, isRunning, isSilent, ownerPath, readOwner } from "./lock-owner.ts";
 
 test("an owner file that another waiter removes by taking over counts as changed", async () => {
   const folder = temporaryFolder();
@@ -45,3 +46,23 @@ test.runIf(process.platform === "linux")(
     expect(isRunning(owner)).toBe(true);
   },
 );
+
+test("an owner shows that it lives to a waiter that sees no new modification time, as in gVisor", async () => {
+  const [folder, cached] = [temporaryFolder(), temporaryFolder()];
+  const lock = await FolderLock.acquire(folder);
+  onTestFinished(() => lock.release());
+  const text = (): string => fs.readFileSync(ownerPath(folder, 1), "utf8");
+  const show = (seen: string): void => {
+    writeFileSync(ownerPath(cached, 1), seen);
+    utimesSync(ownerPath(cached, 1), 1, 1);
+  };
+  let seen = text();
+  const first = seen;
+  await until(() => (seen = text()) !== first, "the content changes");
+  show(first);
+  const silent = isSilent(cached, 1, 1);
+  show(seen);
+  expect(await silent).toBe(false);
+  expect(readOwner(cached, 1)?.pid).toBe(process.pid);
+  expect(lock.loss()).toBeUndefined();
+});

@@ -43,6 +43,11 @@ export function describeSelf(folder: string): Required<Omit<Owner, "socket" | "r
   };
 }
 
+/** Begins with white space, which the owner changes to show that it lives. */
+export function ownerText(owner: Owner): string {
+  return ` ${JSON.stringify(owner)}`;
+}
+
 export function ownerPath(folder: string, number: number): string {
   return join(folder, `owner.${number}`);
 }
@@ -158,12 +163,15 @@ export async function isSilent(folder: string, number: number, forMs: number): P
   return true;
 }
 
-/** Opens the file, because network file systems update its attributes only then. Undefined: a new owner has removed it. */
-function stampOf(path: string): bigint | undefined {
+/**
+ * Opens the file, because network file systems update its attributes only then. gVisor may never do so, and earlier programs change
+ * nothing else, so both time and content count. Undefined: a new owner has removed it.
+ */
+function stampOf(path: string): string | undefined {
   let file: number | undefined;
   try {
     file = openSync(path, "r");
-    return fstatSync(file, { bigint: true }).mtimeNs;
+    return `${fstatSync(file, { bigint: true }).mtimeNs}${readFileSync(file, "utf8")}`;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
