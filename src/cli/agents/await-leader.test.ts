@@ -1,10 +1,13 @@
 /** When `up` stops waiting for a leader. Method: an agent in this process, fake timers, and processes that send an agent's messages. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { Agent } from "../../api/agent-face.ts";
+import { agentId } from "../../core/ids.ts";
+import { FolderLock } from "../../files/folder-lock.ts";
+import { createClusterFolder } from "../cluster/cluster-folder.ts";
 import { type AgentsNeeded, Cluster } from "../cluster/cluster.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
 import { failureFrom } from "../failure.ts";
@@ -28,6 +31,22 @@ test("agents that serve are found although the time ran out during a suspension"
   onTestFinished(() => void vi.useRealTimers());
   vi.runOnlyPendingTimers();
   expect(await found).toMatchObject({ leader: "a" });
+});
+
+test("an agent that runs in another sandbox is named, since `up` can neither start nor reach it", async () => {
+  const folder = join(temporaryFolder(), "agents");
+  await createClusterFolder(folder, [{ id: agentId("a"), address: "127.0.0.1:1" }]);
+  const dataFolder = join(folder, "a");
+  const lock = await FolderLock.acquire(dataFolder);
+  onTestFinished(() => lock.release());
+  const file = join(dataFolder, "owner.1");
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), pid: 7, world: "other" }));
+  const cluster = new Cluster([{ id: "a", address: "", dataFolder, logFile: "" }]);
+  cluster.agent("a")?.seen({ status: undefined, pid: 7 });
+  expect(await awaitLeader({ folder, cluster } as RunningCluster, context).catch(failureFrom)).toMatchObject({
+    code: "CANNOT_CONNECT",
+    message: "a can't be reached from here: it is process 7 in another container or on another machine.",
+  });
 });
 
 const voters = ["a", "b", "c"];

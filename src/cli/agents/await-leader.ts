@@ -1,5 +1,6 @@
 /** Waits until the agents of a folder serve. If they elect no leader, says which members can't be reached from here. */
 import { groupDefault } from "../../core/ids.ts";
+import { LockHolder } from "../../files/folder-lock.ts";
 import { rowsOf } from "../cluster/agents-table.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
 import { openLog } from "../connection.ts";
@@ -37,7 +38,8 @@ export async function awaitLeader(
     if (context.interrupts.aborted) throw error;
     const { code } = failureFrom(error);
     const isAnyUp = running.cluster.agents.some(({ state }) => state === "running");
-    if (code === "CANNOT_CONNECT" || !isAnyUp) throw (await reportedFailure(running)) ?? error;
+    if (code === "CANNOT_CONNECT" || !isAnyUp)
+      throw (await reportedFailure(running)) ?? (await outOfReach(running)) ?? error;
     if (!["NO_QUORUM", "TIMEOUT"].includes(code)) throw error;
     return explained(running, performance.now() - sinceMs);
   }
@@ -69,6 +71,18 @@ export async function reportedFailure({ cluster }: RunningCluster): Promise<Comm
   await cluster.stop();
   return cluster.agents.find(({ failure, listeningAtMs }) => failure !== undefined && listeningAtMs > 0)
     ?.whyEnded;
+}
+
+/** An agent under another kernel, like gVisor's, holds its folder, but its socket does not work here. */
+async function outOfReach({ cluster }: RunningCluster): Promise<CommandFailure | undefined> {
+  const agent = cluster.agents.find(({ state, isElsewhere }) => state === "running" && !isElsewhere);
+  const holder = agent && (await LockHolder.of(agent.dataFolder).catch(() => undefined));
+  if (agent === undefined || holder?.isInSight !== false) return undefined;
+  return refusal(
+    "CANNOT_CONNECT",
+    `${agent.id} can't be reached from here: it is process ${holder.pid} in another container or on another machine.`,
+    "Run your commands there, or stop it there.",
+  );
 }
 
 /** The leader, once it has answered a linearizable read. */
