@@ -12,7 +12,7 @@ import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { agentId } from "../../core/ids.ts";
 import { createClusterFolder } from "../cluster/cluster-folder.ts";
 import { run } from "../program.ts";
-import { launchdPlist, type Service, systemdUnit } from "./service.ts";
+import { isForOtherFolder, launchdPlist, type Service, systemdUnit } from "./service.ts";
 
 const dataFolder = `/srv/it's 100% "mine" & <$HOME> é/a`;
 
@@ -29,6 +29,19 @@ test("systemd accepts the unit, and % and $ are escaped", ({ skip }) => {
   const { error, status, stderr } = spawnSync("systemd-analyze", ["verify", file], { encoding: "utf8" });
   skip(error !== undefined, "systemd-analyze is not there");
   expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+});
+
+test.each([systemdUnit, launchdPlist])("another project's unit of the same name is noticed: %#", (unitOf) => {
+  const file = join(temporaryFolder(), "quorate-a");
+  const unit = unitOf(running("/new/node"));
+  const isOther = (old: string): boolean => {
+    writeFileSync(file, old);
+    return isForOtherFolder(file, unit);
+  };
+  expect(isForOtherFolder(file, unit)).toBe(false);
+  expect(isOther("")).toBe(false);
+  expect(isOther(unitOf(running("/old/node")))).toBe(false);
+  expect(isOther(unitOf({ ...running("/new/node"), dataFolder: "/srv/other/a" }))).toBe(true);
 });
 
 /** What `quorate service` prints with these options for the agent. */

@@ -1,6 +1,6 @@
 /** `quorate service`: a unit for systemd or launchd that keeps an agent running. */
 import { execFileSync } from "node:child_process";
-import { existsSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 
 import type { Command } from "commander";
@@ -44,6 +44,7 @@ const restartSeconds = 5;
 const stopSeconds = 10;
 /** More than its clients, peers and files need. */
 const filesMax = 65_536;
+const keepBoth = "To keep both agents, give this unit another name.";
 
 export function serviceCommand(context: CommandContext): Command {
   const command = newCommand("service", "print a unit for systemd or launchd that keeps an agent running", [
@@ -80,7 +81,20 @@ export function serviceCommand(context: CommandContext): Command {
     err.line(write === true ? `${file} is written. Start the agent:` : `\nThis belongs in ${file}:`);
     for (const line of todo) err.line(`  ${line}`);
     err.line(`Its log: ${log}`);
+    if (isForOtherFolder(file, text))
+      err.line(`Careful: ${file} exists, for another data folder. ${keepBoth}`);
   });
+}
+
+/** Units are named after their agent, and each project has an `agent_1`. */
+export function isForOtherFolder(file: string, text: string): boolean {
+  const folderIn = (unit: string) => /^(?:RequiresMountsFor=|<key>StandardErrorPath<).*/m.exec(unit)?.[0];
+  try {
+    // `tee` may have emptied it just now.
+    return ![undefined, folderIn(text)].includes(folderIn(readFileSync(file, "utf8")));
+  } catch {
+    return false;
+  }
 }
 
 /** Checks the options now, because a service that ends at once is harder to notice. */
@@ -151,8 +165,10 @@ function installationOf(service: Service): Installation {
 }
 
 function writeUnit(file: string, text: string, replace: boolean, instead: string): void {
-  if (existsSync(file) && !replace)
-    throw refusal("DATA_EXISTS", `${file} exists.`, "Replace it with --force. Nothing was changed.");
+  if (existsSync(file) && !replace) {
+    const warning = isForOtherFolder(file, text) ? `It is for another data folder. ${keepBoth} ` : "";
+    throw refusal("DATA_EXISTS", `${file} exists.`, `${warning}--force replaces it. Nothing was changed.`);
+  }
   try {
     writeFileDurably(file, text, 0o644);
   } catch (error) {
