@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import net, { connect, Socket } from "node:net";
-import { tmpdir } from "node:os";
+import { hostname, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import timers from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -181,6 +181,14 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     (await FolderLock.acquire(path)).release();
     expect(waitedMs).toBeGreaterThanOrEqual(10_000);
     expect(leftIn(path)).toEqual(["owner.4"]);
+  });
+
+  test.runIf(isLinux)("of a process that sees no boot id is said to be on this machine", async () => {
+    const path = temporaryFolder();
+    const lock = await FolderLock.acquire(path);
+    onTestFinished(() => lock.release());
+    changeOwner(path, { world: "", kernel: hostname(), pid: process.ppid });
+    expect((await failure(async () => FolderLock.acquire(path))).hint).toContain("on this machine");
   });
 
   test.runIf(isLinux)("is held on Windows by a process whose pipe we don't find, until it ends", async () => {

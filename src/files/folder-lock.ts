@@ -32,6 +32,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
+import { hostname } from "node:os";
 import { basename, join, resolve as absolute } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
@@ -406,7 +407,9 @@ function remedyFor(folder: string, number: number, owner: Owner, presence: Prese
     return "That is this process: use what it has opened there, or close that first. Hot reload runs a module twice.";
   if (presence === "inSight")
     return `Stop that process first (kill ${owner.pid}), or give this agent a folder of its own.`;
-  const where = isSameKernel(owner) ? "on this machine, in or outside of a container" : "on another machine";
+  // An owner that sees no boot id, as under systemd's `ProcSubset=pid`, stores its host name instead.
+  const isHere = isSameKernel(owner) || owner.kernel === hostname();
+  const where = isHere ? "on this machine, in or outside of a container" : "on another machine";
   const files = [ownerPath(folder, number), join(folder, basename(owner.socket))].map(shellQuoted);
   // If the process still runs, it notices within a second that the folder is no longer its own.
   return `It can't be seen from here: it runs ${where}. Stop it there. If nobody can, take the folder from it: rm -f ${files.join(" ")} && sleep 2`;
