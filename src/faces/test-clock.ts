@@ -62,6 +62,10 @@ export class FakeClock implements FaceClock {
     return this.#seed / 0x8000_0000;
   }
 
+  nonce(): number {
+    return 1 + Math.floor(this.random() * (Number.MAX_SAFE_INTEGER - 1));
+  }
+
   unique(): string {
     this.#unique += 1;
     return `unique-${this.#unique}`;

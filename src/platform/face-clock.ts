@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
+import { freshId } from "./fresh-id.ts";
 import { Timer } from "./timer.ts";
 
 /** A pending timer. Referenced ones keep the process alive. */
@@ -26,6 +27,8 @@ export interface FaceClock {
   random(): number;
   /** A unique id: 80 random bits as hexadecimal digits. */
   unique(): string;
+  /** A positive integer that no other process draws. Clients with the same nonce would share a session, and its answers. */
+  nonce(): number;
 }
 
 /**
@@ -91,4 +94,5 @@ export const nodeFaceClock: FaceClock = {
   },
   random: () => Math.random(),
   unique: () => randomBytes(10).toString("hex"),
+  nonce: () => 1 + Number.parseInt(freshId().slice(0, 13), 16),
 };

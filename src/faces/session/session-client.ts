@@ -542,7 +542,7 @@ export class SessionClient implements CommandOwner {
   }
 
   #open(): void {
-    if (this.#nonce === 0) this.#nonce = 1 + Math.floor(this.#clock.random() * (Number.MAX_SAFE_INTEGER - 1));
+    if (this.#nonce === 0) this.#nonce = this.#clock.nonce();
     const header = { kind: "openSession", session: this.#nonce, sequence: 0, unsettled: 0 } as const;
     this.#gateway.propose([encodeCommand(header, emptyBytes)], toAnyMember);
     this.#retransmitter.watch();
