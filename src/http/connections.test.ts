@@ -1,6 +1,6 @@
 /** Goal: no client keeps others out, and an agent that closes waits for none. Method: a running agent, and bare sockets that do what libraries don't. */
 import { once } from "node:events";
-import { connect, type Socket } from "node:net";
+import { connect, Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { limits } from "../core/limits.ts";
@@ -40,6 +40,13 @@ async function expectHealth(agent: AgentByHttp): Promise<void> {
     status: 200,
   });
 }
+
+test("the kernel probes a connection whose request waits, so that a NAT does not forget it", async () => {
+  const agent = await runningAgent();
+  using setKeepAlive = vi.spyOn(Socket.prototype, "setKeepAlive");
+  await new Client(agent, health + longPoll).reads("200 OK");
+  expect(setKeepAlive).toHaveBeenCalledWith(true, 60_000);
+});
 
 test("a request that arrives byte by byte is answered, and does not block others", async () => {
   const agent = await runningAgent();

@@ -16,7 +16,12 @@ import { rulesNumberMax } from "../../core/rules.ts";
 import { wireVersionMax, wireVersionMin, type WireVersion } from "../../core/wire-version.ts";
 import { formatAddress, requireReach, type HostPort } from "../../platform/address.ts";
 import { ClientConnection, type ClientServices } from "./client-connection.ts";
-import { Connection, type ConnectionHandler, type FrameSource } from "../../net/connection.ts";
+import {
+  Connection,
+  type ConnectionHandler,
+  type FrameSource,
+  tcpKeepAliveMs,
+} from "../../net/connection.ts";
 import { encodeFrame } from "../../net/frame.ts";
 import {
   commonVersion,
@@ -204,6 +209,8 @@ export class AgentServer {
       this.#strangers.delete(stranger);
       const { http } = this.#options;
       if (http === undefined || !isHttp(beginning)) return this.#awaitHello(socket, visitor);
+      // A request may wait in silence for a day. Meanwhile a NAT would forget it, or its machine may vanish.
+      socket.setKeepAlive(true, tcpKeepAliveMs);
       this.#http.add(socket);
       socket.once("close", () => this.#http.delete(socket));
       http(socket, visitor);
