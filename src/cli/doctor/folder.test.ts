@@ -180,6 +180,18 @@ describe("an agent that runs", () => {
     ]);
   });
 
+  test("on another machine that shares the folder", async () => {
+    const owner = { pid: 1, world: "other", kernel: "other", socket: "/dev/null/lock-00.sock" };
+    const rewrite = (): void =>
+      writeFileSync(join(place.dataFolder, "owner.9"), JSON.stringify({ ...owner, at: performance.now() }));
+    rewrite();
+    const rewriting = setInterval(rewrite, 20);
+    onTestFinished(() => clearInterval(rewriting));
+    expect(await found()).toContain(
+      `problem: process 1 runs it in another container or on another machine; from here, nothing listens at ${place.address}`,
+    );
+  });
+
   test("at another address, while another agent listens at its own", async () => {
     await run(place, "127.0.0.1:0");
     await run(other, place.address);

@@ -8,7 +8,7 @@ import type { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { agentSocketName, findSocketPath, hasSocket } from "../../files/socket-path.ts";
 import { readIdentity, readKey } from "../../files/data-folder.ts";
-import { lockHolder } from "../../files/folder-lock.ts";
+import { LockHolder } from "../../files/folder-lock.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import {
   type Credentials,
@@ -183,7 +183,7 @@ async function checkProcess(
   timeoutMs: number,
 ): Promise<void> {
   const { id, address, dataFolder } = place;
-  const holder = await lockHolder(dataFolder).catch(() => undefined);
+  const holder = await LockHolder.of(dataFolder).catch(() => undefined);
   const listener = await findListener(address, credentials, timeoutMs);
   if (holder === undefined) {
     explainStopped(found, place, listener);
@@ -194,18 +194,18 @@ async function checkProcess(
   // An agent without keys looks for them only at its start.
   if (credentials !== undefined && !isFound && isThis(await findListener(address, undefined, timeoutMs))) {
     found.problem(
-      `process ${holder} runs it without its TLS keys`,
+      `process ${holder.pid} runs it without its TLS keys`,
       "Restart it: it was started before they were there.",
     );
     return;
   }
   const movedTo = isFound ? undefined : await reachedAt(place, timeoutMs);
   if (movedTo === undefined) explainRunning(found, place, holder, listener);
-  else found.fine(`process ${holder} runs it, and others reach it, at ${movedTo}`);
+  else found.fine(`process ${holder.pid} runs it, and others reach it, at ${movedTo}`);
   const socket = findSocketPath(dataFolder, agentSocketName);
   if (hasSocket(dataFolder, agentSocketName)) return;
   found.problem(
-    `process ${holder} runs it, but its socket ${socket} is gone`,
+    `process ${holder.pid} runs it, but its socket ${socket} is gone`,
     "Commands that look for the agent in its folder can't find it: restart it. No decision is lost.",
   );
 }
@@ -220,15 +220,20 @@ async function reachedAt(place: FolderPlace, timeoutMs: number): Promise<string 
 function explainRunning(
   found: Findings,
   { id, address }: FolderPlace,
-  holder: number,
+  holder: LockHolder,
   listener: Listener,
 ): void {
-  const runs = `process ${holder} runs it`;
+  const runs = `process ${holder.pid} runs it`;
   if (listener.kind === "agent" && listener.id === id) found.fine(`${runs}, at ${address}`);
   else if (listener.kind === "agent")
     found.problem(
       `${runs}, but ${listener.id} listens at its address ${address}`,
       "Give each agent its own address in cluster.json, the same in all folders, and restart them.",
+    );
+  else if (listener.kind === "none" && !holder.isInSight)
+    found.problem(
+      `${runs} in another container or on another machine; from here, nothing listens at ${address}`,
+      "Run doctor and your commands there.",
     );
   else if (listener.kind === "none")
     found.problem(
@@ -237,7 +242,7 @@ function explainRunning(
     );
   else if (listener.denied !== undefined)
     found.problem(`${runs}, but it is ${notReachedText(listener.denied.message, [])}`, listener.denied.hint);
-  else if (listener.process?.pid === holder)
+  else if (listener.process?.pid === holder.pid)
     found.problem(
       `${runs} and listens at ${address}, but does not answer`,
       unlessFarAway(listener.why, "It hangs or is suspended: see its log, and restart it."),
