@@ -255,6 +255,18 @@ test("a sync of the folder counts as under way until it ends, so that a hang is 
   disk.close();
 });
 
+test.skipIf(process.platform !== "linux")(
+  "closes all files of a file system that has shut down, so that it can be unmounted",
+  () => {
+    const path = temporaryFolder();
+    const disk = new NodeDisk(path);
+    disk.open("a", "create");
+    disk.open("b", "create");
+    whileFailing("fstatSync", "EIO", () => disk.close());
+    expect(openFiles().filter((file) => file.startsWith(path))).toEqual([]);
+  },
+);
+
 test("on Windows, a removed file frees its name even while the system keeps the file", () => {
   const disk = new NodeDisk(temporaryFolder());
   pretendPlatform("win32");

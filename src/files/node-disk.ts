@@ -75,7 +75,7 @@ export class NodeDisk implements Disk {
     const descriptor = attempt(() => openSync(join(this.#path, name), flags, 0o600));
     const file = new NodeDiskFile(name, descriptor, this, () => {
       this.#open.delete(file);
-      if (fstatSync(descriptor).nlink === 0) this.#deleted.add(descriptor);
+      if (isDeleted(descriptor)) this.#deleted.add(descriptor);
       else closeSync(descriptor);
     });
     this.#open.add(file);
@@ -223,6 +223,15 @@ class NodeDiskFile implements DiskFile {
   #close(): void {
     this.#state = "closed";
     this.#onClose();
+  }
+}
+
+function isDeleted(descriptor: number): boolean {
+  try {
+    return fstatSync(descriptor).nlink === 0;
+  } catch {
+    // xfs fails even this once it has shut down after an error. It can be unmounted only if we close its files.
+    return false;
   }
 }
 
