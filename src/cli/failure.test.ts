@@ -68,6 +68,7 @@ describe("what an error looks like", () => {
     const quota = Object.assign(new Error("unknown"), { code: "UNKNOWN", errno: -constants.errno.EDQUOT });
     expect(shown(quota)).toContain("The disk quota is used up.  EDQUOT");
     expect(shown(Object.assign(quota, { errno: -constants.errno.ESTALE }))).toContain("The disk failed.");
+    expect(shown(Object.assign(new Error("EROFS"), { code: "EROFS" }))).toContain("check the disk");
     const missing = Object.assign(new Error("ENOENT"), { code: "ENOENT", path: "d.jsonl" });
     expect(shown(missing)).toContain("There is no such file or folder: d.jsonl");
     const removed = Object.assign(new Error("ENOENT"), { code: "ENOENT", syscall: "uv_cwd" });

@@ -5,7 +5,7 @@
 import { CommanderError } from "commander";
 
 import { type ErrorOutcome, QuorateError } from "../core/errors.ts";
-import { denied, diskCodeOf } from "../files/access.ts";
+import { denied, diskCodeOf, readOnlyHint } from "../files/access.ts";
 import type { Environment, Printer } from "./terminal/printer.ts";
 
 /** `quorate --help` and `docs/cli.md` say what they mean. */
@@ -142,7 +142,7 @@ const systemErrors: Readonly<Record<string, readonly [what: string, hint: string
   ENOENT: ["There is no such file or folder", "Check the path."],
   EACCES: ["Permission denied", "Check who owns it and what its permissions are."],
   EPERM: ["Permission denied", "Check who owns it and what its permissions are."],
-  EROFS: ["That file system is read-only", "Name a folder that can be written to."],
+  EROFS: ["That file system is read-only", readOnlyHint],
   ENOTSUP: ["That file system can't do what is needed", "Name a folder on a local disk."],
   EISDIR: ["That is a folder, and a file is needed", "Name a file."],
   ENOTDIR: ["A part of that path is a file, not a folder", "Check the path."],

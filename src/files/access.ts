@@ -75,6 +75,10 @@ export function diskCodeOf({ code, errno }: NodeJS.ErrnoException): string | und
 const noSockets =
   "Its file system probably lacks Unix sockets, like exFAT, a Windows drive in WSL, or a Mac's folder in a container. Name a folder on a local disk, with QUORATE_DATA for example.";
 
+/** ext4 and btrfs turn read-only after errors. Another folder would then lack the agent's data. */
+export const readOnlyHint =
+  "If it was writable before, check the disk. Otherwise name a folder that can be written to.";
+
 /** By the error's code, or by its system call and code. */
 const hints: Readonly<Record<string, string>> = {
   "listen ENOTSUP": noSockets,
@@ -86,6 +90,7 @@ const hints: Readonly<Record<string, string>> = {
   ENAMETOOLONG: "Choose a shorter name.",
   EFBIG: "Raise the limit on the size of files (ulimit -f).",
   EIO: "The disk failed: check it.",
+  EROFS: readOnlyHint,
   EMFILE: "Raise the limit on open files (ulimit -n).",
 };
 

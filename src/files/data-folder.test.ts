@@ -182,7 +182,7 @@ describe("an error of the operating system", () => {
   test.each([
     ["ENOSPC", "DISK_FULL", "Free some space"],
     ["EDQUOT", "DISK_FULL", "Free some space"],
-    ["EROFS", "DENIED", "permissions"],
+    ["EROFS", "DENIED", "check the disk"],
     ["EPERM", "DENIED", "permissions"],
   ])("%s becomes %s, with a hint", (code, expected, hint) => {
     const error = unusable(
