@@ -1,10 +1,11 @@
 /** Opens the segments of a journal: recovery, followed by a fresh segment in which the last records are durable. */
+import type { Checksum } from "../core/checksum.ts";
 import { notDone } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { journalMissing, journalUnreadable, journalRemains } from "./begin.ts";
 import { encodeDirectory, recordsOf } from "./body.ts";
-import { isDiskFull } from "./disk.ts";
-import { isTemporaryName } from "./format.ts";
+import { DiskError, isDiskFull } from "./disk.ts";
+import { examineBlock, isTemporaryName } from "./format.ts";
 import { BlockBuilder } from "./block-builder.ts";
 import type { JournalGroup } from "./group.ts";
 import { recoverJournal, type RecoveredJournal } from "./recovery.ts";
@@ -42,7 +43,7 @@ export function startJournal(options: StartOptions): StartedJournal {
   if (newest !== undefined) {
     // Sync it before another block follows. Without this, damage to the copy below would lose its records.
     newest.segment.file.syncNow();
-    copyBlock(newest, groups, builder);
+    copyBlock(newest, groups, builder, checksum);
   }
   try {
     store.startFresh();
@@ -74,10 +75,19 @@ function refuseIfLost(found: RecoveredJournal): void {
 }
 
 /** Copies the last valid block's records. After a failed sync they may be only in the page cache, and no later sync writes them. */
-function copyBlock(block: BlockScan, groups: Map<GroupName, JournalGroup>, builder: BlockBuilder): void {
-  for (const run of block.body.runs) {
-    const bytes = new Uint8Array(run.byteLength);
-    block.segment.file.read(block.offset + run.at, bytes);
+function copyBlock(
+  { segment, offset, header, body }: BlockScan,
+  groups: Map<GroupName, JournalGroup>,
+  builder: BlockBuilder,
+  checksum: Checksum,
+): void {
+  const block = new Uint8Array(header.length);
+  segment.file.read(offset, block);
+  // The cache may have dropped them since the scan. The copy would then give the disk's old bytes a valid checksum.
+  if (examineBlock(block, 0, segment.number, segment.seed, checksum).kind !== "valid")
+    throw new DiskError("EIO", `EIO: the last block of ${segment.name} has changed`);
+  for (const run of body.runs) {
+    const bytes = block.subarray(run.at, run.at + run.byteLength);
     const group = groups.get(run.name)!;
     for (const record of recordsOf(bytes, run.first, run.first, run.first + run.count - 1)) {
       builder.add(group, record.number, true, { head: record.bytes, tail: [] }, record.bytes.length);

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { blocksOf, JournalStage } from "../../test/support/journal.ts";
 import { crc32 } from "../core/checksum.ts";
 import { type Disk, DiskError } from "./disk.ts";
 import { segmentFileName } from "./format.ts";
@@ -21,4 +22,16 @@ test.each([
   vi.spyOn(disk, "open").mockReturnValue(file);
   expect(() => open(disk)).toThrow("a bad sector");
   expect(close).toHaveBeenCalledOnce();
+});
+
+test("J9: a start fails if its last block leaves the page cache before it is copied, and the next start cuts it", () => {
+  const stage = new JournalStage().open();
+  stage.store("a", "acknowledged");
+  stage.store("a", "in the page cache only");
+  const { segment, offset, header } = blocksOf(stage).at(-1)!;
+  stage.disk.kill();
+  stage.disk.damage(segment.name, offset, new Uint8Array(header.length));
+  vi.spyOn(stage.disk, "syncNowWith").mockImplementationOnce(() => stage.disk.evict());
+  expect(() => stage.open()).toThrow(DiskError);
+  expect(stage.kill().recovered("a")).toEqual(["acknowledged"]);
 });
