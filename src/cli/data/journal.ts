@@ -180,7 +180,7 @@ async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>)
 export const copySnapshot =
   "Copy a missing snapshot from the folder `snapshots` of a member that you trust, if one has that very file.";
 const runIt =
-  "start this agent while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore.";
+  "start this agent while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member and does not start: quorate restore.";
 const replaceIt =
   "restore the latest journal (never an older copy), or remove this agent from the group: quorate members remove.";
 /** An agent may host groups of several mechanisms, so we give both kinds of advice. */

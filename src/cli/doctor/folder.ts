@@ -37,7 +37,7 @@ import {
 export type FolderPlace = Pick<AgentFolder, "id" | "address" | "dataFolder">;
 
 const repairedByOthers =
-  "Start it while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore. With pbft: leave it stopped. Details: quorate journal check";
+  "Start it while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member and does not start: quorate restore. With pbft: leave it stopped. Details: quorate journal check";
 
 /** Runs all checks, without changing anything. */
 export async function folderFindings(place: FolderPlace, timeoutMs: number): Promise<readonly Finding[]> {
