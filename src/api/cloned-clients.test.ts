@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { standardState } from "../faces/state-kinds.ts";
+import { nodeFaceClock } from "../platform/face-clock.ts";
 import { Agent, connect } from "./agent-face.ts";
 
 test("clients that draw the same random numbers share neither answers nor claims", async () => {
@@ -34,4 +35,8 @@ test("clients that draw the same random numbers share neither answers nor claims
   expect((await first.map.get("second"))?.value).toBe(2);
   expect((await first.leases.tryAcquire("lock")).kind).toBe("held");
   expect((await second.leases.tryAcquire("lock")).kind).toBe("busy");
+
+  // After a pause, commands get request ids.
+  vi.spyOn(nodeFaceClock, "nowMs").mockImplementation(() => performance.now() + 11_000);
+  expect(await first.queues.enqueue("jobs", 1)).not.toBe(await second.queues.enqueue("jobs", 1));
 });

@@ -19,7 +19,6 @@ import type { RemoteFleet } from "../client/remote-fleet.ts";
 import { Attempts, type Attempt } from "../faces/session/attempts.ts";
 import { closedError } from "../faces/call.ts";
 import { nodeFaceClock } from "../platform/face-clock.ts";
-import { freshId } from "../platform/fresh-id.ts";
 import { FleetClient } from "../faces/shared/fleet-client.ts";
 import { GossipHandle, type GossipHandleOptions } from "../faces/shared/gossip-face.ts";
 import { GroupClient } from "../faces/group-client.ts";
@@ -149,7 +148,7 @@ export abstract class GroupHost implements Host {
     const shared = new SharedGateway(openGateway(), () => {
       if (this.#groups.get(group) === opened) this.#groups.delete(group);
     });
-    const opened: OpenGroup = { shared, siblings: new Siblings(freshId()) };
+    const opened: OpenGroup = { shared, siblings: new Siblings(nodeFaceClock.unique()) };
     this.#groups.set(group, opened);
     return opened;
   }
@@ -235,7 +234,7 @@ const noReplicaHint = "If replicas run, their logs say why they can't use the da
 
 /** `ifNone`: what to do while no agent runs. */
 async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<Host> {
-  const { name = `client-${freshId()}`, timeoutMs } = options;
+  const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
   // Not shared between calls: its timer outlives the call, and may be a fake one of a user's test that never fires.
   const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
   // A later failure does not show that no agent runs: an agent, or this process, has stalled.

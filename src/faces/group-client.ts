@@ -77,6 +77,7 @@ export class GroupClient {
       waiters,
       lastSeen,
       proposer,
+      newRequestId: this.siblings.newRequestId.bind(this.siblings),
       budget: this.siblings.budget,
       pool: options.siblings?.sessions,
     });

@@ -1,5 +1,4 @@
 /** The clock of the user-facing API, for timeouts and retries. Tests can replace it; the consensus cores have their own. */
-import { randomBytes } from "node:crypto";
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
 import { freshId } from "./fresh-id.ts";
@@ -25,7 +24,7 @@ export interface FaceClock {
   idle(task: () => void): void;
   /** A number in [0, 1), for jitter. */
   random(): number;
-  /** A unique id: 80 random bits as hexadecimal digits. */
+  /** A unique id: 80 random bits as hexadecimal digits. Costs a few system calls. */
   unique(): string;
   /** A positive integer that no other process draws. Clients with the same nonce would share a session, and its answers. */
   nonce(): number;
@@ -93,6 +92,6 @@ export const nodeFaceClock: FaceClock = {
     setImmediate(task);
   },
   random: () => Math.random(),
-  unique: () => randomBytes(10).toString("hex"),
+  unique: freshId,
   nonce: () => 1 + Number.parseInt(freshId().slice(0, 13), 16),
 };

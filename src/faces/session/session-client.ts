@@ -61,6 +61,7 @@ export interface SessionOptions {
   readonly clock: FaceClock;
   readonly waiters: Waiters;
   readonly lastSeen: LastSeen;
+  readonly newRequestId: () => string;
   /** The gateways of all its clients must lead to the same agent. */
   readonly pool?: SessionPool<SessionClient> | undefined;
   readonly budget?: SendBudget | undefined;
@@ -77,6 +78,7 @@ export class SessionClient implements CommandOwner {
   readonly #clock: FaceClock;
   readonly #waiters: Waiters;
   readonly #lastSeen: LastSeen;
+  readonly #newRequestId: () => string;
   readonly #unsettledMax: number;
   readonly #queuedMax: number;
   readonly #queue: CommandQueue = new CommandQueue();
@@ -115,6 +117,7 @@ export class SessionClient implements CommandOwner {
     this.#clock = options.clock;
     this.#waiters = options.waiters;
     this.#lastSeen = options.lastSeen;
+    this.#newRequestId = options.newRequestId;
     this.#unsettledMax = options.unsettledMax ?? limits.sessionUnsettledMax;
     this.#queuedMax = options.queuedMax ?? limits.waitingCallsMax;
     this.#window = this.#newWindow();
@@ -372,9 +375,8 @@ export class SessionClient implements CommandOwner {
     if (signal?.aborted === true) throw abortedError(outcome, askedFor);
     const nowMs = this.#clock.nowMs();
     const earlier = parseRequestId(chosenId);
-    const requestId = chosenId === "" && this.#isQuiet(nowMs) ? this.#clock.unique() : chosenId;
-    const idInPayload = earlier === undefined ? requestId : "";
-    const entry = this.#encoder.encode(command, content, idInPayload);
+    const requestId = chosenId === "" && this.#isQuiet(nowMs) ? this.#newRequestId() : chosenId;
+    const entry = this.#encoder.encode(command, content, earlier === undefined ? requestId : "");
     if (entry.length > limits.entryBytesMax) throw tooLargeError(entry.length);
     if (this.#queue.count >= this.#queuedMax && call.overtakes !== true)
       throw unansweredError("OVERLOADED", outcome, askedFor);

@@ -20,7 +20,8 @@ export function world(limits: Partial<SessionOptions> = {}, seed?: number): Worl
   const gateway = new FakeGateway();
   const waiters = new Waiters(clock);
   const lastSeen = new LastSeen();
-  const session = new SessionClient({ gateway, clock, waiters, lastSeen, proposer: "ann", ...limits });
+  const parts = { gateway, clock, waiters, lastSeen, newRequestId: () => clock.unique() };
+  const session = new SessionClient({ ...parts, proposer: "ann", ...limits });
   gateway.listen({
     answered: (...told) => session.answered(...told),
     refused: (...told) => session.refused(...told),
