@@ -1,7 +1,14 @@
 import { execFileSync } from "node:child_process";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { compiled } from "../../test/support/compiled.ts";
 import { nodeFaceClock, PassedTime } from "./face-clock.ts";
+
+test("ids are drawn although a user's test has replaced `process.hrtime`, as `jest.spyOn` does", () => {
+  const { hrtime } = process;
+  onTestFinished(() => void Object.assign(process, { hrtime }));
+  Object.assign(process, { hrtime: () => [0, 0] });
+  expect(nodeFaceClock.nonce()).not.toBe(nodeFaceClock.nonce());
+});
 
 describe("time that has passed", () => {
   test("pitfall 11: advances while the machine sleeps, although the monotonic clock stops; rounding adds nothing", () => {

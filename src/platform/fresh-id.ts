@@ -1,15 +1,14 @@
 /** Ids that differ between processes, also between those that were restored from one memory snapshot. */
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { performance } from "node:perf_hooks";
 
 /**
  * 80 random bits as hexadecimal digits. A snapshot holds the state of Node's generators, so its copies draw the same numbers. We
  * add the kernel's, and the time in case the kernel was copied, too. Costs a few system calls.
  */
 export function freshId(): string {
-  const hash = createHash("sha256")
-    .update(randomBytes(16))
-    .update(`${process.hrtime.bigint()} ${Date.now()}`);
+  const hash = createHash("sha256").update(randomBytes(16)).update(`${performance.now()} ${Date.now()}`);
   try {
     hash.update(readFileSync("/proc/sys/kernel/random/uuid"));
   } catch {
