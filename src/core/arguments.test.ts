@@ -20,6 +20,7 @@ describe("the description of an invalid value", () => {
     ["x".repeat(61), `"${"x".repeat(60)}"…`],
     [`postgres://ann:p@ss/${"w".repeat(60)}@127.0.0.1/db`, '"postgres://…@127.0.0.1/db"'],
     ["postgres://db/x?password=a&b@c&user=ann", '"postgres://db/x?password=…"'],
+    ["postgres://db:5432/x?password=p@ssword", '"postgres://db:5432/x?password=…"'],
     ["host=db sslpassword = 'a b'", '"host=db sslpassword =…"'],
     ["https://example.com/@ann", '"https://example.com/@ann"'],
     [-0.5, "-0.5"],

@@ -86,7 +86,7 @@ export function shown(value: unknown): string {
   switch (typeof value) {
     case "string": {
       // Errors end up in logs, and a database's URL in the wrong place has its password.
-      const text = value.replace(/^([^/]*:\/\/)[^/:]*:.*@/s, "$1…@").replace(/(password ?=).*/is, "$1…");
+      const text = value.replace(/(password ?=).*/is, "$1…").replace(/^([^/]*:\/\/)[^/:]*:.*@/s, "$1…@");
       return text.length > 60 ? `${JSON.stringify(text.slice(0, 60))}…` : JSON.stringify(text);
     }
     case "bigint":
