@@ -333,6 +333,8 @@ describe("the lock of a folder on macOS", { timeout: 30_000 }, () => {
     expect(holder?.isInSight).toBe(true);
     await holder?.signal("SIGKILL");
     expect(await holder?.endsWithin(10_000, new AbortController().signal)).toBe(true);
+    // Linux shows a zombie as soon as the main thread has ended, while other threads keep the socket open.
+    await child.kill("SIGKILL");
     (await FolderLock.acquire(path)).release();
   });
 
