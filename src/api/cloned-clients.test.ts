@@ -3,19 +3,16 @@
  * agent, for which Node's generators give the same numbers.
  */
 import crypto from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { temporaryFolder } from "../../test/support/runtime.ts";
 import { standardState } from "../faces/state-kinds.ts";
 import { nodeFaceClock } from "../platform/face-clock.ts";
 import { Agent, connect } from "./agent-face.ts";
 
 test("clients that draw the same random numbers share neither answers nor claims", async () => {
-  const place = mkdtempSync(join(tmpdir(), "quorate-cloned-"));
-  onTestFinished(() => rmSync(place, { recursive: true }));
-  const dataDir = join(place, "a");
+  const dataDir = join(temporaryFolder(), "a");
   Agent.init({ id: "a", dataDir });
   await using agent = await Agent.start({ id: "a", dataDir, listen: "127.0.0.1:0" });
   await agent.group("main", { mechanism: "raft", members: ["a"], state: standardState }).ready();
