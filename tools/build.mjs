@@ -224,8 +224,8 @@ async function bundled(names, plugin, options) {
     // Or else entry points export what only our other files need.
     experimental: { chunkOptimization: false },
     write: false,
-    // V8 checks at each use whether a top-level `const` or `class` is initialized.
-    output: { minify: true, comments: false, topLevelVar: true, ...options },
+    // No `topLevelVar`: V8 builds the value of a `const` into optimized code, but loads a `var` at each use.
+    output: { minify: true, comments: false, ...options },
   });
   return output.flatMap((file) =>
     file.type === "chunk"
