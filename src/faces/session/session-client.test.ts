@@ -39,7 +39,7 @@ describe("a session", () => {
     async (prefersParts, parts) => {
       const it = await opened();
       it.gateway.prefersParts = prefersParts;
-      const sent = Array.from({ length: 64 }, (_, at) => `call ${at}`);
+      const sent = Array.from({ length: 128 }, (_, at) => `call ${at}`);
       const answers = sent.map((text) => run(it, text));
       it.clock.tick();
       expect(it.gateway.proposals).toBe(parts);
