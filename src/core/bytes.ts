@@ -46,8 +46,8 @@ export function writeUint32(bytes: Uint8Array, at: number, value: number): void 
 
 export function writeUint53(bytes: Uint8Array, at: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, "8 bytes hold a whole number from 0 and below 2^53");
-  writeUint32(bytes, at, value % uint32Range);
-  writeUint32(bytes, at + 4, Math.floor(value / uint32Range));
+  writeUint32(bytes, at, value | 0);
+  writeUint32(bytes, at + 4, (value / uint32Range) | 0);
 }
 
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {

@@ -1,9 +1,18 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { ByteWriter } from "./bytes.ts";
 import { MalformedError } from "./errors.ts";
 import { limits } from "./limits.ts";
-import { encodeText } from "./text.ts";
-import { canonicalJson, decodeJson, encodeJson, type Json, NotPlainError, plainJson } from "./json.ts";
+import { decodeText, encodeText } from "./text.ts";
+import {
+  canonicalJson,
+  decodeJson,
+  encodeJson,
+  type Json,
+  NotPlainError,
+  plainJson,
+  writeJson,
+} from "./json.ts";
 
 const json = fc.jsonValue({ maxDepth: 4 }) as fc.Arbitrary<Json>;
 
@@ -124,4 +133,14 @@ describe("the canonical form", () => {
     ];
     expect(new Set(values.map(canonicalJson)).size).toBe(values.length);
   });
+});
+
+it("writes a text as `JSON.stringify` does, whichever code unit is in it", () => {
+  const texts = [...Array.from({ length: 0x1_0000 }, (_, code) => `a${String.fromCharCode(code)}`), "", "😀"];
+  const wrong = texts.filter((text) => {
+    const writer = new ByteWriter();
+    writeJson(writer, text);
+    return decodeText(writer.finish()) !== JSON.stringify(text);
+  });
+  expect(wrong).toEqual([]);
 });

@@ -6,7 +6,7 @@ import { isPlain, thrownMessage } from "./arguments.ts";
 import type { ByteWriter } from "./bytes.ts";
 import { MalformedError, QuorateError } from "./errors.ts";
 import { limits } from "./limits.ts";
-import { decodeText, encodeText } from "./text.ts";
+import { decodeText, encodeText, isWellFormed } from "./text.ts";
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
@@ -130,12 +130,16 @@ export function checkedJson(value: unknown): Json {
 }
 
 const quote = 0x22;
-/** Characters that JSON escapes: quotes, backslashes, control characters, lone surrogates. Most strings have none. */
-const isWrittenOtherwise = /[^\x20\x21\x23-\x5b\x5d-\ud7ff\ue000-\uffff]/;
+const controlCharacter = /[^ -\uffff]/;
+
+/** Most strings don't. One pattern for all four cases takes twice as long. */
+function needsEscapes(text: string): boolean {
+  return text.includes('"') || text.includes("\\") || controlCharacter.test(text) || !isWellFormed(text);
+}
 
 /** Writes plain data as JSON. */
 export function writeJson(writer: ByteWriter, plain: Json): void {
-  if (typeof plain !== "string" || isWrittenOtherwise.test(plain)) writer.json(plain);
+  if (typeof plain !== "string" || needsEscapes(plain)) writer.json(plain);
   else writer.uint8(quote).characters(plain).uint8(quote);
 }
 
