@@ -14,7 +14,7 @@ function holding(ttlMs = 3000, firstTtlMs?: number) {
   const small = new SmallWorld({});
   const { client } = small.join("ann");
   const renew = vi.fn<() => Promise<boolean>>().mockResolvedValue(true);
-  const held = new KeepAlive({ client, what: "The lease", ttlMs, firstTtlMs, askedAtMs: 0, renew });
+  const held = new KeepAlive({ client, what: () => "The lease", ttlMs, firstTtlMs, askedAtMs: 0, renew });
   return { small, client, renew, held };
 }
 

@@ -19,8 +19,8 @@ import { checkWhole, ordinaryCall, type CheckedCall } from "./options.ts";
 
 export interface KeepAliveOptions {
   readonly client: GroupClient;
-  /** Subject of error messages: `The lease "deploy"`. */
-  readonly what: string;
+  /** Subject of error messages: `The lease "deploy"`. Made on demand, because few holders ever read it. */
+  readonly what: () => string;
   readonly ttlMs: number;
   /** The first period, if it differs from `ttlMs`. */
   readonly firstTtlMs?: number | undefined;
@@ -169,7 +169,7 @@ export class KeepAlive {
   /** Does nothing unless the signal exists. */
   #abort(): void {
     if (this.#ending === undefined) return;
-    const error = new QuorateError("LEASE_LOST", `${this.#options.what} ${this.#endedBecause ?? ""}.`, {
+    const error = new QuorateError("LEASE_LOST", `${this.#options.what()} ${this.#endedBecause ?? ""}.`, {
       // Callers pass this error on for the work that was done under the lease, whose outcome is unknown.
       outcome: "unknown",
       hint: "Stop the work that needs it: another client may have it now. That work may be half done.",

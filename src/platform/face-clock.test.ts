@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { compiled } from "../../test/support/compiled.ts";
 import { nodeFaceClock, PassedTime } from "./face-clock.ts";
 
@@ -17,6 +17,7 @@ describe("time that has passed", () => {
     const time = new PassedTime(
       () => monotonicMs,
       () => Math.floor(uptimeMs / 10) * 10,
+      () => uptimeMs,
     );
     const pass = (ms: number, sleptMs = 0): number => {
       monotonicMs += ms;
@@ -27,6 +28,20 @@ describe("time that has passed", () => {
     expect(pass(1, 14_000)).toBeCloseTo(21_001, -2);
     const beforeMs = time.nowMs();
     expect(pass(500) - beforeMs).toBe(500);
+  });
+
+  test("reads the uptime every 10 ms, so it also counts a sleep that the wall clock hides", () => {
+    let [monotonicMs, sleptMs] = [0, 0];
+    const uptimeMs = vi.fn<() => number>(() => monotonicMs + sleptMs);
+    const time = new PassedTime(
+      () => monotonicMs,
+      uptimeMs,
+      () => Math.floor(monotonicMs),
+    );
+    for (; monotonicMs < 100; monotonicMs += 0.25) time.nowMs();
+    expect(uptimeMs).toHaveBeenCalledTimes(10);
+    sleptMs = 5000;
+    expect(time.nowMs()).toBe(5100);
   });
 
   test("keeps pace with the monotonic clock while the machine is awake", async () => {

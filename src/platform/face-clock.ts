@@ -34,16 +34,23 @@ export interface FaceClock {
  * Monotonic time that includes sleep. Linux stops its monotonic clock while the machine sleeps, and Node offers no other
  * that can't be set. But the system's uptime continues, so we add the difference. On systems whose uptime has only whole
  * seconds, the monotonic clock continues during sleep anyway.
+ *
+ * On Linux, reading the uptime takes three system calls. A sleep also moves the wall clock, which is cheap. So we read the uptime
+ * less often while the wall clock keeps pace with the monotonic one.
  */
 export class PassedTime {
   readonly #monotonicMs: () => number;
   readonly #uptimeMs: () => number;
+  readonly #wallMs: () => number;
   /** Uptime minus monotonic clock at the last check. */
   #aheadMs: number;
   #updatedAtMs: number;
+  #updatedAtWallMs: number;
   #sleptMs = 0;
 
-  constructor(monotonicMs: () => number, uptimeMs: () => number) {
+  constructor(monotonicMs: () => number, uptimeMs: () => number, wallMs: () => number) {
+    this.#wallMs = wallMs;
+    this.#updatedAtWallMs = wallMs();
     this.#monotonicMs = monotonicMs;
     this.#uptimeMs = uptimeMs;
     this.#aheadMs = uptimeMs() - monotonicMs();
@@ -52,11 +59,19 @@ export class PassedTime {
 
   nowMs(): number {
     const nowMs = this.#monotonicMs();
-    if (nowMs - this.#updatedAtMs >= updateMs) this.#update(nowMs);
+    const sinceMs = nowMs - this.#updatedAtMs;
+    if (sinceMs >= updateMsMax || (sinceMs >= updateMsMin && this.#hasWallJumped(sinceMs)))
+      this.#update(nowMs);
     return nowMs + this.#sleptMs;
   }
 
+  #hasWallJumped(sinceMs: number): boolean {
+    return Math.abs(this.#wallMs() - this.#updatedAtWallMs - sinceMs) > wallStepMs;
+  }
+
   #update(nowMs: number): void {
+    // Before the uptime, so that a sleep between the two shows in both.
+    this.#updatedAtWallMs = this.#wallMs();
     const aheadMs = this.#uptimeMs() - this.#monotonicMs();
     const sleptMs = aheadMs - this.#aheadMs;
     if (sleptMs > uptimeStepMs) this.#sleptMs += sleptMs;
@@ -65,8 +80,11 @@ export class PassedTime {
   }
 }
 
-/** The uptime is read at most once in this time. */
-const updateMs = 1;
+/** Bounds for the time between two reads of the uptime. */
+const updateMsMin = 1;
+const updateMsMax = 10;
+/** The wall clock counts whole milliseconds. */
+const wallStepMs = 1;
 /** A smaller difference may be a rounding error of the uptime. */
 const uptimeStepMs = process.platform === "linux" ? 50 : 1100;
 
@@ -77,6 +95,7 @@ const passedTime =
     : new PassedTime(
         () => performance.now(),
         () => uptime() * 1000,
+        () => Date.now(),
       );
 
 export const nodeFaceClock: FaceClock = {

@@ -40,7 +40,7 @@ export class GateHold {
     this.#claim = claim;
     const keepAlive = new KeepAlive({
       client: claim.table.client,
-      what: `The gate ${shown(name)}`,
+      what: () => `The gate ${shown(name)}`,
       ttlMs,
       askedAtMs,
       renew: (call) => this.#report("renew", { ttlMs }, call),

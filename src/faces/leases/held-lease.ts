@@ -69,7 +69,7 @@ export class HeldLease implements Lease {
     this.#clusterChanges = claim.table.client.clusterChanges;
     this.#keepAlive = new KeepAlive({
       client: claim.table.client,
-      what: `The lease ${shown(claim.name)}`,
+      what: () => `The lease ${shown(claim.name)}`,
       ttlMs: claim.ttlMs,
       firstTtlMs: grant.firstTtlMs,
       askedAtMs: grant.askedAtMs,

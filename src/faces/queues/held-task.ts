@@ -169,7 +169,7 @@ export class HeldTask<V extends Json> implements Task<V> {
     const ttlMs = this.#ttlMs;
     return new KeepAlive({
       client: this.#table.client,
-      what: `The task ${this.id} of the queue ${shown(this.#queue)}`,
+      what: () => `The task ${this.id} of the queue ${shown(this.#queue)}`,
       ttlMs,
       askedAtMs,
       renew: async (call) => this.#send("extend", { ttlMs }, call),
