@@ -97,6 +97,8 @@ export class GroupHub implements GroupObserver {
   #closed = false;
   /** The logged time of the last applied entry; 0 before the first. */
   #loggedMicros = 0;
+  /** The session that proposed last. */
+  #lastRoute: number | undefined;
 
   /** Programs written for the first release pass one object as both `services` and `reporter`. */
   constructor(
@@ -343,7 +345,10 @@ export class GroupHub implements GroupObserver {
     const { onlyAsLeader = false, tracked = false } = options;
     if (admitted.length === 0) return;
     this.commitTimes.proposed(admitted[0]!, this.#clock);
-    this.#hosted.propose(admitted, { onlyAsLeader, tracked });
+    // A session that proposes twice in a row is probably the only busy one.
+    const isWholeBatch = subscriber.sendsBatches === true && before === this.#lastRoute;
+    this.#lastRoute = before;
+    this.#hosted.propose(admitted, { onlyAsLeader, tracked, isWholeBatch });
   }
 
   /** Holds back a session request from a client without a role until we have caught up: it may just have been granted one. */

@@ -65,6 +65,8 @@ export interface DriverServices {
   schedule(group: GroupRunner): void;
   /** The same, and starts the group if it was not started yet. */
   activate(group: GroupRunner): void;
+  /** Runs the next turn without waiting for other inputs. Call it before `schedule` or `activate`. */
+  requestEarlyTurn(): void;
   /** The group fell asleep, woke up, or relies on other peers than before. */
   hibernated(group: GroupRunner, before: Hibernation | undefined, after: Hibernation | undefined): void;
   removed(group: GroupRunner): void;
@@ -112,7 +114,7 @@ export class Driver {
   /** Groups to visit in the next turn, each once. */
   readonly #scheduled = new Queue<GroupRunner>();
   /** Groups that were stepped and wait for their background work, the longest waiting first. */
-  readonly #stepped = new Set<GroupRunner>();
+  readonly #stepped = new Queue<GroupRunner>();
   #isTurnLong = (): boolean => false;
   readonly #now: { monotonic: Micros; wall: Micros; slack: Micros; paused: Micros };
   #pauseReportedAt = Number.NEGATIVE_INFINITY;
@@ -356,7 +358,8 @@ export class Driver {
       const group = this.#scheduled.take();
       group.isScheduled = false;
       if (this.#hosts(group)) group.step();
-      this.#stepped.add(group);
+      if (!group.isStepped) this.#stepped.push(group);
+      group.isStepped = true;
     }
   }
 
@@ -368,14 +371,15 @@ export class Driver {
     const { clock } = this.#o;
     const share = Math.min(clock.monotonic() - turnStartedAt, this.#now.slack);
     this.#isTurnLong = timeSlice(clock, Math.max(halfTurnMicros, share));
-    for (const group of this.#stepped) {
+    while (this.#stepped.count > 0) {
       if (this.#isTurnLong()) break;
-      this.#stepped.delete(group);
+      const group = this.#stepped.take();
+      group.isStepped = false;
       if (this.#hosts(group) && group.work()) this.#schedule(group);
       this.#endTurn(group);
     }
-    if (this.#stepped.size === 0) return;
-    for (const group of this.#stepped) this.#endTurn(group);
+    if (this.#stepped.count === 0) return;
+    for (const group of this.#stepped.toArray()) this.#endTurn(group);
     this.#requestTurn();
   }
 
@@ -419,8 +423,8 @@ export class Driver {
   }
 
   /**
-   * For messages and syncs: they come in batches already, and a write waits for each. But if a deadline has passed, we may have
-   * stalled. Then we hear all peers before we take any for silent (D6).
+   * For messages, syncs and the commands of a lone client: they come in batches already, and a write waits for each. But if a
+   * deadline has passed, we may have stalled. Then we hear all peers before we take any for silent (D6).
    */
   #requestEarlyTurn(): void {
     if (this.#turnRequested) return;
@@ -518,6 +522,7 @@ export class Driver {
         this.#start(group);
         this.#schedule(group);
       },
+      requestEarlyTurn: () => this.#requestEarlyTurn(),
       hibernated: (group, before, after) => {
         this.#hibernatingCount += Number(after !== undefined) - Number(before !== undefined);
         this.#pulse.replace(group, before, after, this.#now.monotonic);

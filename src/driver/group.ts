@@ -62,6 +62,7 @@ export class GroupRunner implements HostedGroup, Timed {
   deadline: Micros = never;
   heapPosition = -1;
   isScheduled = false;
+  isStepped = false;
   role: Role;
   leader: AgentId | undefined;
   readonly host: DriverServices;
@@ -160,6 +161,7 @@ export class GroupRunner implements HostedGroup, Timed {
     if (this.#closed) return;
     if (options.tracked === true) this.#tracking.add(commands);
     this.#proposals.add(commands, options.onlyAsLeader);
+    if (options.isWholeBatch === true) this.host.requestEarlyTurn();
     this.host.activate(this);
   }
 

@@ -185,6 +185,8 @@ export interface ProposeOptions {
   readonly onlyAsLeader: boolean;
   /** Report the progress of these commands, up to `limits.trackedCommandsMax`. */
   readonly tracked?: boolean;
+  /** No other commands are expected right now, so the turn need not wait for other sockets. */
+  readonly isWholeBatch?: boolean;
 }
 
 export interface HostedGroup {

@@ -1,7 +1,7 @@
 /** Deadlines, the timer, and late turns. */
 import { describe, expect, it } from "vitest";
 import { never, type Micros } from "../core/ids.ts";
-import { World } from "./test-world.ts";
+import { command, World } from "./test-world.ts";
 
 describe("time", () => {
   it("D5: a core is woken at its deadline, not before, and again at the next", () => {
@@ -35,6 +35,19 @@ describe("time", () => {
     world.time = 9000;
     world.say("after a stall");
     expect([world.earlyTurns, world.soon.length]).toEqual([1, 1]);
+  });
+
+  it("D6: commands get an early turn only as a whole batch, and before the deadline", () => {
+    const world = new World().host();
+    const earlyTurnsAfter = (isWholeBatch: boolean): number => {
+      world.group.propose([command(1)], { onlyAsLeader: false, isWholeBatch });
+      world.settle();
+      return world.earlyTurns;
+    };
+    world.settle();
+    expect([earlyTurnsAfter(false), earlyTurnsAfter(true)]).toEqual([0, 1]);
+    world.time = 9000;
+    expect(earlyTurnsAfter(true)).toBe(1);
   });
 
   it("D5: a deadline that moves later leaves the timer alone; it fires early and is armed again", () => {

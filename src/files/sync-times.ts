@@ -19,7 +19,7 @@ interface Sync {
 export class SyncTimes {
   readonly #times = new Float64Array(limits.syncTimesMax);
   /** In the order of their start. */
-  readonly #underWay = new Set<Sync>();
+  #underWay: Sync[] = [];
   /** All syncs since the agent started. */
   readonly histogram: Histogram = new Histogram();
   #count = 0;
@@ -30,21 +30,21 @@ export class SyncTimes {
   /** Call it when a sync begins, and the returned function when it ends. Times must come from one monotonic clock. */
   begin(startedAtMs: number): (endedAtMs: number) => void {
     const sync = { startedAtMs };
-    this.#underWay.add(sync);
+    this.#underWay.push(sync);
     const tell = this.#tell;
     if (tell !== undefined) {
       this.#tell = undefined;
       tell();
     }
     return (endedAtMs) => {
-      this.#underWay.delete(sync);
+      this.#underWay = this.#underWay.filter((other) => other !== sync);
       this.add(endedAtMs - startedAtMs);
     };
   }
 
   /** Calls `tell` once: now if a sync is in progress, otherwise when the next one begins. */
   whenSyncing(tell: () => void): void {
-    if (this.#underWay.size > 0) tell();
+    if (this.#underWay.length > 0) tell();
     else this.#tell = tell;
   }
 

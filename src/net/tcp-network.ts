@@ -179,7 +179,7 @@ export class TcpNetwork implements Network {
 
   flush(): void {
     for (const link of this.#waiting) this.#flush(link);
-    this.#waiting.length = 0;
+    if (this.#waiting.length > 0) this.#waiting.length = 0;
     this.#last = undefined;
   }
 

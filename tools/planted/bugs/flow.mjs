@@ -38,7 +38,7 @@ export const flowBugs = [
     pitfall: 29,
     bug: "a group that waits for its slice misses its deadline",
     file: "src/driver/driver.ts",
-    text: "for (const group of this.#stepped) this.#endTurn(group);",
+    text: "for (const group of this.#stepped.toArray()) this.#endTurn(group);",
     becomes: "",
     unseen: "no time passes within a turn there",
     test: "src/driver/turn.test.ts",
