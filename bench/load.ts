@@ -47,6 +47,7 @@ export interface Target {
 }
 
 const targets = new Map<string, Promise<Target>>();
+const warmedUp = new Set<string>();
 
 async function open({ kind, endpoints, keys }: LoadRequest["target"]): Promise<Target> {
   if (kind === "etcd") {
@@ -78,9 +79,7 @@ async function open({ kind, endpoints, keys }: LoadRequest["target"]): Promise<T
 
 async function measure(request: LoadRequest): Promise<LoadResult> {
   const name = request.target.endpoints.join();
-  const known = targets.get(name);
-  const isNew = known === undefined;
-  const opening = known ?? open(request.target);
+  const opening = targets.get(name) ?? open(request.target);
   targets.set(name, opening);
   const target = await opening;
   const { callers, seconds, workload, valueBytes, keysPerCaller } = { ...usual, ...request };
@@ -91,8 +90,10 @@ async function measure(request: LoadRequest): Promise<LoadResult> {
     if (workload === "task") return target.task?.(text) ?? Promise.reject(new Error("it has no queues"));
     return target[workload](caller, `bench/${caller}/${number % keysPerCaller}`, text);
   };
-  // Once for each target: what is measured is a server that has been running, not a compiler at work.
-  for (const warmUp of isNew ? warmUps : []) await runClosedLoop({ ...warmUp, call });
+  // Once for each target and workload: we measure a server that has been running, not a compiler at work.
+  const use = `${workload} ${name}`;
+  for (const warmUp of warmedUp.has(use) ? [] : warmUps) await runClosedLoop({ ...warmUp, call });
+  warmedUp.add(use);
   await runClosedLoop({ callers, seconds: Math.min(0.5, seconds), call });
   return runClosedLoop({ callers, seconds, call });
 }
