@@ -330,7 +330,10 @@ function* snapshotPieces(
   yield writer.finish();
 }
 
-/** Reads the records of a snapshot. Sizing the index in advance, or sparing the pieces' copy, is no faster. Throws `MalformedError`. */
+/**
+ * Reads the records of a snapshot. Throws `MalformedError`. Sizing the index in advance, sparing the pieces' copy, or storing ids of
+ * slabs instead of references is no faster.
+ */
 export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): Steps<Records> {
   const reader = new PieceReader(pieces);
   const head = new ByteReader(reader.take(headBytes));
