@@ -19,7 +19,7 @@ import { limits } from "../core/limits.ts";
 import { GroupRunner } from "./group.ts";
 import { DeadlineHeap } from "./heap.ts";
 import { Pulse } from "./pulse.ts";
-import type { HostedGroup, HostOptions, LogProtocol } from "./hosted.ts";
+import type { HostedGroup, HostOptions, LogProtocol, ProposeOptions } from "./hosted.ts";
 import { Queue } from "../core/queue.ts";
 import { restoringState } from "./restoring.ts";
 import { runToEnd } from "../core/steps.ts";
@@ -65,8 +65,8 @@ export interface DriverServices {
   schedule(group: GroupRunner): void;
   /** The same, and starts the group if it was not started yet. */
   activate(group: GroupRunner): void;
-  /** Runs the next turn without waiting for other inputs. Call it before `schedule` or `activate`. */
-  requestEarlyTurn(): void;
+  /** The group has new commands. Call it before `activate`. */
+  proposed(group: GroupRunner, options: ProposeOptions): void;
   /** The group fell asleep, woke up, or relies on other peers than before. */
   hibernated(group: GroupRunner, before: Hibernation | undefined, after: Hibernation | undefined): void;
   removed(group: GroupRunner): void;
@@ -121,6 +121,7 @@ export class Driver {
   readonly #turn = (): void => this.#runTurn();
   readonly #timer = (): void => this.#timerFired();
   #turnRequested = false;
+  #proposedLast: GroupName | undefined;
   #inTurn = false;
   #timerAt: Micros = never;
   #cancelTimer: (() => void) | undefined;
@@ -522,7 +523,11 @@ export class Driver {
         this.#start(group);
         this.#schedule(group);
       },
-      requestEarlyTurn: () => this.#requestEarlyTurn(),
+      proposed: ({ name }, { isWholeBatch }) => {
+        // Clients of different groups should share a turn, and so a sync.
+        if (isWholeBatch === true && name === this.#proposedLast) this.#requestEarlyTurn();
+        this.#proposedLast = name;
+      },
       hibernated: (group, before, after) => {
         this.#hibernatingCount += Number(after !== undefined) - Number(before !== undefined);
         this.#pulse.replace(group, before, after, this.#now.monotonic);
