@@ -10,19 +10,6 @@ import { GroupHub } from "./group-hub.ts";
 import { LocalGateway } from "./local-gateway.ts";
 import { scheduler, turn, answer, question, command, Listener, hosted, withListener } from "./test-hub.ts";
 
-test.each([
-  [true, [false, true, false, false]],
-  [false, [false, false, false, false]],
-])(
-  "commands wait for others, unless a session that sends batches (%s) is alone",
-  (sendsBatches, areWhole) => {
-    const { group, hub, listener } = withListener();
-    Object.assign(listener, { sendsBatches });
-    for (const session of [5, 5, 6, 5]) hub.propose(listener, [command(session, 1)]);
-    expect(group.proposals).toMatchObject(areWhole.map((isWholeBatch) => ({ isWholeBatch })));
-  },
-);
-
 describe("answers", () => {
   test("go only to the users that proposed in the session", () => {
     const { group, hub, listener } = withListener();

@@ -31,6 +31,7 @@ import type {
   GroupObserver,
   HostedGroup,
   ContradictionEvent,
+  ProposeOptions,
   QueryAnswer,
   SnapshotNews,
 } from "../driver/hosted.ts";
@@ -51,7 +52,6 @@ import {
   type CertificateAnswer,
   type GroupStatus,
   type OrderOutcome,
-  type ProposeOptions,
 } from "../net/gateway.ts";
 import type { HubServices, Reporter } from "./hub-services.ts";
 import { type LocalEntries, LogReads } from "./log-reads.ts";
@@ -97,8 +97,6 @@ export class GroupHub implements GroupObserver {
   #closed = false;
   /** The logged time of the last applied entry; 0 before the first. */
   #loggedMicros = 0;
-  /** The session that proposed last. */
-  #lastRoute: number | undefined;
 
   /** Programs written for the first release pass one object as both `services` and `reporter`. */
   constructor(
@@ -328,7 +326,11 @@ export class GroupHub implements GroupObserver {
     return () => this.#subscribers.delete(subscriber);
   }
 
-  propose(subscriber: Subscriber, commands: readonly Uint8Array[], options: ProposeOptions = {}): void {
+  propose(
+    subscriber: Subscriber,
+    commands: readonly Uint8Array[],
+    options: Partial<ProposeOptions> = {},
+  ): void {
     if (!this.#subscribers.has(subscriber) || this.#hosted === undefined || this.#closed) return;
     const admitted: Uint8Array[] = [];
     let before: number | undefined;
@@ -342,17 +344,14 @@ export class GroupHub implements GroupObserver {
       before = route;
       admitted.push(command);
     }
-    const { onlyAsLeader = false, tracked = false } = options;
+    const { onlyAsLeader = false, tracked = false, isWholeBatch = false } = options;
     if (admitted.length === 0) return;
     this.commitTimes.proposed(admitted[0]!, this.#clock);
-    // A session that proposes twice in a row is probably the only busy one.
-    const isWholeBatch = subscriber.sendsBatches === true && before === this.#lastRoute;
-    this.#lastRoute = before;
     this.#hosted.propose(admitted, { onlyAsLeader, tracked, isWholeBatch });
   }
 
   /** Holds back a session request from a client without a role until we have caught up: it may just have been granted one. */
-  #isKeptOut(subscriber: Subscriber, opening: Uint8Array, options: ProposeOptions): boolean {
+  #isKeptOut(subscriber: Subscriber, opening: Uint8Array, options: Partial<ProposeOptions>): boolean {
     if (whySessionDenied(this.#access, clientOf(subscriber)) === undefined) return false;
     this.catchUp(() => {
       const why = whySessionDenied(this.#access, clientOf(subscriber));

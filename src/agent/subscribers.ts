@@ -10,8 +10,6 @@ import { type ClientId, clientIds } from "../state/access.ts";
 export interface Subscriber {
   /** The user's identity, for access control. Default: the agent itself. */
   readonly client?: ClientId;
-  /** It has gathered its commands before it proposes them, as a client on a socket does. */
-  readonly sendsBatches?: boolean;
   answered(session: number, sequence: number, answer: Uint8Array): void;
   refused(session: number, sequence: number, refusal: Refusal): void;
   /** The progress of a tracked command. Also called if another proposer in this session tracks it. */

@@ -19,7 +19,7 @@ import { limits } from "../core/limits.ts";
 import { GroupRunner } from "./group.ts";
 import { DeadlineHeap } from "./heap.ts";
 import { Pulse } from "./pulse.ts";
-import type { HostedGroup, HostOptions, LogProtocol, ProposeOptions } from "./hosted.ts";
+import type { HostedGroup, HostOptions, LogProtocol } from "./hosted.ts";
 import { Queue } from "../core/queue.ts";
 import { restoringState } from "./restoring.ts";
 import { runToEnd } from "../core/steps.ts";
@@ -65,8 +65,8 @@ export interface DriverServices {
   schedule(group: GroupRunner): void;
   /** The same, and starts the group if it was not started yet. */
   activate(group: GroupRunner): void;
-  /** The group has new commands. Call it before `activate`. */
-  proposed(group: GroupRunner, options: ProposeOptions): void;
+  /** The next turn does not wait for other sockets. Call it before `activate`. */
+  requestEarlyTurn(): void;
   /** The group fell asleep, woke up, or relies on other peers than before. */
   hibernated(group: GroupRunner, before: Hibernation | undefined, after: Hibernation | undefined): void;
   removed(group: GroupRunner): void;
@@ -121,7 +121,6 @@ export class Driver {
   readonly #turn = (): void => this.#runTurn();
   readonly #timer = (): void => this.#timerFired();
   #turnRequested = false;
-  #proposedLast: GroupName | undefined;
   #inTurn = false;
   #timerAt: Micros = never;
   #cancelTimer: (() => void) | undefined;
@@ -523,11 +522,7 @@ export class Driver {
         this.#start(group);
         this.#schedule(group);
       },
-      proposed: ({ name }, { isWholeBatch }) => {
-        // Clients of different groups should share a turn, and so a sync.
-        if (isWholeBatch === true && name === this.#proposedLast) this.#requestEarlyTurn();
-        this.#proposedLast = name;
-      },
+      requestEarlyTurn: () => this.#requestEarlyTurn(),
       hibernated: (group, before, after) => {
         this.#hibernatingCount += Number(after !== undefined) - Number(before !== undefined);
         this.#pulse.replace(group, before, after, this.#now.monotonic);

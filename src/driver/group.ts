@@ -161,7 +161,7 @@ export class GroupRunner implements HostedGroup, Timed {
     if (this.#closed) return;
     if (options.tracked === true) this.#tracking.add(commands);
     this.#proposals.add(commands, options.onlyAsLeader);
-    this.host.proposed(this, options);
+    if (options.isWholeBatch === true) this.host.requestEarlyTurn();
     this.host.activate(this);
   }
 

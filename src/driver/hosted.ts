@@ -185,7 +185,7 @@ export interface ProposeOptions {
   readonly onlyAsLeader: boolean;
   /** Report the progress of these commands, up to `limits.trackedCommandsMax`. */
   readonly tracked?: boolean;
-  /** This group expects no other commands right now. Unless other groups are busy, the turn does not wait for other sockets. */
+  /** The agent expects no other commands right now, so the turn does not wait for other sockets. */
   readonly isWholeBatch?: boolean;
 }
 

@@ -1,6 +1,6 @@
 /** Deadlines, the timer, and late turns. */
 import { describe, expect, it } from "vitest";
-import { groupName, never, type Micros } from "../core/ids.ts";
+import { never, type Micros } from "../core/ids.ts";
 import { command, World } from "./test-world.ts";
 
 describe("time", () => {
@@ -48,16 +48,6 @@ describe("time", () => {
     expect([false, false, true].map((isWhole) => earlyTurnsAfter(isWhole))).toEqual([0, 0, 1]);
     world.time = 9000;
     expect(earlyTurnsAfter(true)).toBe(1);
-  });
-
-  it("commands of groups that take turns get no early turn, so that they share a sync", () => {
-    const world = new World();
-    const groups = ["a", "b"].map((name) => world.driver.host({ ...world.hosting, name: groupName(name) }));
-    for (const group of [...groups, ...groups]) {
-      world.settle();
-      group.propose([command(1)], { onlyAsLeader: false, isWholeBatch: true });
-    }
-    expect(world.earlyTurns).toBe(0);
   });
 
   it("D5: a deadline that moves later leaves the timer alone; it fires early and is armed again", () => {

@@ -87,6 +87,7 @@ export class AgentServer {
   readonly #busyWithLarge = new Set<LargeCommands>();
   /** Bytes of decided answers that are buffered, for all clients together. */
   #heldBytes = 0;
+  #lastProposer: ClientConnection | undefined;
   #closed = false;
 
   constructor(options: AgentServerOptions) {
@@ -106,6 +107,13 @@ export class AgentServer {
 
   get httpCount(): number {
     return this.#http.size;
+  }
+
+  /** Returns whether this client proposed last, too. Then it is probably the only busy one, and has nobody to share a sync with. */
+  noteProposer(client: ClientConnection): boolean {
+    const isSame = client === this.#lastProposer;
+    this.#lastProposer = client;
+    return isSame;
   }
 
   largeCommandsOf(hub: GroupHub): LargeCommands {
@@ -372,6 +380,7 @@ export class AgentServer {
   gone(client: ClientConnection, reason: string, malformed: boolean): void {
     const where = this.#clients.get(client) ?? "";
     this.#clients.delete(client);
+    if (client === this.#lastProposer) this.#lastProposer = undefined;
     if (malformed) this.#refusals.members.noteBroken("the connection of a client", where, reason);
   }
 }

@@ -13,6 +13,17 @@ import type { FrameKind, FrameWriter } from "../../net/frame.ts";
 const answer = Uint8Array.of(1, 2, 3);
 const question = Uint8Array.of(9);
 
+test("a client's commands wait for those of others to share a sync, unless it proposed last, too", async () => {
+  const { agents, groups } = await fakeCluster(1);
+  const { proposals } = groups[0]!;
+  const [one, other] = [await connectRaw(agents[0]!), await connectRaw(agents[0]!)];
+  for (const [at, client] of [one, one, other, one].entries()) {
+    client.send("propose", (writer) => writer.uint8(0).raw(command(5 + at, 1)));
+    await until(() => proposals.length > at, "the command is proposed");
+  }
+  expect(proposals.map(({ isWholeBatch }) => isWholeBatch)).toEqual([false, true, false, false]);
+});
+
 describe("a client that breaks the rules is closed with one line, and nothing else changes:", () => {
   const brokenCommand = command(5, 1);
   brokenCommand[53] = 1;

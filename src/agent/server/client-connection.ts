@@ -228,14 +228,15 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   }
 
   #propose(frame: Frame, hub: GroupHub | undefined): void {
-    const options = readProposeFlags(frame.head[0] ?? 0xff);
+    const { onlyAsLeader, tracked } = readProposeFlags(frame.head[0] ?? 0xff);
     const commands = splitCommands(frame.head.subarray(1));
     for (const command of commands) checkKind(command);
     if (hub === undefined) this.#fail(frame.group, 0, "unknownGroup");
     else if (commands.length > 0) {
       const use = this.#use(hub);
-      if (options.tracked) use.tracks = true;
-      this.#commands.add(use, commands, options);
+      if (tracked) use.tracks = true;
+      const isWholeBatch = this.#server.noteProposer(this);
+      this.#commands.add(use, commands, { onlyAsLeader, tracked, isWholeBatch });
       this.#handIn();
     }
   }

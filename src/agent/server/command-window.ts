@@ -5,7 +5,7 @@
  */
 import { limits } from "../../core/limits.ts";
 import { Queue } from "../../core/queue.ts";
-import type { ProposeOptions } from "../../net/gateway.ts";
+import type { ProposeOptions } from "../../driver/hosted.ts";
 import type { GroupUse } from "./group-use.ts";
 
 /** Half: the other half is for answers that are larger than the ones before. */

@@ -11,7 +11,6 @@ import type { ClientId } from "../../state/access.ts";
 export class GroupUse implements Subscriber {
   readonly hub: GroupHub;
   readonly client: ClientId;
-  readonly sendsBatches = true;
   readonly #unsubscribe: Cancel;
   readonly #large: LargeCommands;
   readonly #resume = (): void => this.#connection.drained();
