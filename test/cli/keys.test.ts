@@ -10,6 +10,7 @@ import {
   readFileSync,
   renameSync,
   statSync,
+  symlinkSync,
   writeFileSync,
   mkdirSync,
 } from "node:fs";
@@ -186,6 +187,20 @@ describe("quorate keys", { timeout: 60_000 }, () => {
       expect(readdirSync(".")).toEqual([]);
     },
   );
+
+  test.runIf(process.platform === "linux")("names that differ only in case never share a file", async () => {
+    await using place = new Workplace();
+    await place.json(["keys", "Bob", "bob", "Cyd"]);
+    // These links stand for a disk that ignores case.
+    symlinkSync("Cyd.pem", "keys/cyd.pem");
+    const before = readdirSync("keys");
+    symlinkSync("Ann.pem.new", "keys/ann.pem.new");
+    expect((await place.run(["keys", "Ann", "ann"])).stderr).toContain("Ann and ann would share one file");
+    expect((await place.run(["keys", "cyd", "--force"])).stderr).toContain(
+      "cyd and Cyd would share one file",
+    );
+    expect(readdirSync("keys")).toEqual(before);
+  });
 
   test.each([
     [["keys"], "For the keys of the map: quorate list"],

@@ -1,6 +1,6 @@
 /** A folder of keys: one file per agent and client, and one for the authority that signed them. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
@@ -20,7 +20,7 @@ import {
   howToReplaceAuthority,
   type Party,
 } from "../../net/tls/credentials.ts";
-import { refusal, usageFailure, withHint } from "../failure.ts";
+import { type CommandFailure, refusal, usageFailure, withHint } from "../failure.ts";
 import { compareNames } from "../name-order.ts";
 import { dayMs } from "../../core/time-text.ts";
 
@@ -69,7 +69,7 @@ export async function makeKeys(
       throw usageFailure(`${name} is reserved for the authority that signs keys.`, "Choose another name.");
     }
     if (replace !== true) refuseExisting(pathOf(folder, name));
-    else requireSameKind(pathOf(folder, name), isAgent);
+    else requireSameParty(pathOf(folder, name), { name, isAgent });
   }
   const isNew = !existsSync(pathOf(folder, authorityName));
   const others = alsoTrusted === undefined ? [] : authoritiesIn(alsoTrusted);
@@ -103,6 +103,7 @@ export async function makeKeys(
     const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
     writeSynced(`${pathOf(folder, name)}.new`, pem, 0o600);
   }
+  requireOwnDrafts(folder, names);
   // Public: curl and clients with a token verify the agents with it. Commands for other names may write it at the same time.
   writeFileDurably(publicFile, trusted.join(""), 0o644, `${publicFile}.${process.pid}.new`);
   // The keys get their names last: after a full disk, one finished key would make us refuse the same command.
@@ -113,6 +114,23 @@ export async function makeKeys(
     narrowedFiles,
     authorityDaysLeft,
   };
+}
+
+/** On a disk that ignores case, the draft for `alice` replaces that for `Alice`, who would then get alice's rights. */
+function requireOwnDrafts(folder: string, names: readonly string[]): void {
+  for (const name of names) {
+    const owner = new Credentials(`${pathOf(folder, name)}.new`).party.name;
+    if (owner === name) continue;
+    for (const each of names) rmSync(`${pathOf(folder, each)}.new`, { force: true });
+    throw sharedFile(name, owner);
+  }
+}
+
+function sharedFile(name: string, other: string): CommandFailure {
+  return usageFailure(
+    `${name} and ${other} would share one file, because this disk ignores case.`,
+    "Choose names that differ in more than case.",
+  );
 }
 
 function publicFileIn(folder: string): string {
@@ -176,8 +194,8 @@ async function authorityIn(folder: string): Promise<Authority> {
   return authority;
 }
 
-/** Keeps a forgotten `--client` from turning a client's keys into an agent's. */
-function requireSameKind(path: string, isAgent: boolean): void {
+/** Keeps a forgotten `--client` from turning a client's keys into an agent's, and `alice` from replacing `Alice`. */
+function requireSameParty(path: string, { name, isAgent }: Party): void {
   if (!existsSync(path)) return;
   let party: Credentials["party"];
   try {
@@ -185,6 +203,8 @@ function requireSameKind(path: string, isAgent: boolean): void {
   } catch (error) {
     throw withHint(error, () => "To replace these keys, delete the file and repeat the command.");
   }
+  if (party.name !== name && party.name.toLowerCase() === name.toLowerCase())
+    throw sharedFile(name, party.name);
   if (party.isAgent === isAgent) return;
   throw usageFailure(
     `${path} has the keys of ${party.isAgent ? "an agent" : "a client"}.`,
