@@ -46,6 +46,7 @@ export class PassedTime {
   #aheadMs: number;
   #updatedAtMs: number;
   #updatedAtWallMs: number;
+  #nextCheckMs = 0;
   #sleptMs = 0;
 
   constructor(monotonicMs: () => number, uptimeMs: () => number, wallMs: () => number) {
@@ -59,19 +60,18 @@ export class PassedTime {
 
   nowMs(): number {
     const nowMs = this.#monotonicMs();
-    const sinceMs = nowMs - this.#updatedAtMs;
-    if (sinceMs >= updateMsMax || (sinceMs >= updateMsMin && this.#hasWallJumped(sinceMs)))
-      this.#update(nowMs);
+    if (nowMs >= this.#nextCheckMs) this.#check(nowMs);
     return nowMs + this.#sleptMs;
   }
 
-  #hasWallJumped(sinceMs: number): boolean {
-    return Math.abs(this.#wallMs() - this.#updatedAtWallMs - sinceMs) > wallStepMs;
-  }
-
-  #update(nowMs: number): void {
+  #check(nowMs: number): void {
+    this.#nextCheckMs = nowMs + updateMsMin;
+    const sinceMs = nowMs - this.#updatedAtMs;
     // Before the uptime, so that a sleep between the two shows in both.
-    this.#updatedAtWallMs = this.#wallMs();
+    const wallMs = this.#wallMs();
+    const hasWallJumped = Math.abs(wallMs - this.#updatedAtWallMs - sinceMs) > wallStepMs;
+    if (sinceMs < updateMsMax && !hasWallJumped) return;
+    this.#updatedAtWallMs = wallMs;
     const aheadMs = this.#uptimeMs() - this.#monotonicMs();
     const sleptMs = aheadMs - this.#aheadMs;
     if (sleptMs > uptimeStepMs) this.#sleptMs += sleptMs;
