@@ -179,6 +179,7 @@ export class TcpNetwork implements Network {
 
   flush(): void {
     for (const link of this.#waiting) this.#flush(link);
+    // Setting the length calls V8's runtime, even if the array is empty.
     if (this.#waiting.length > 0) this.#waiting.length = 0;
     this.#last = undefined;
   }
