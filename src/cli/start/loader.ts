@@ -1,6 +1,6 @@
 /** Loads the modules of our build through a code cache. Node loads its own modules, and packages. */
 import { readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, sep } from "node:path";
 import { asScript } from "./as-script.ts";
 import type { CodeCache } from "./code-cache.ts";
 
@@ -17,9 +17,15 @@ export function loaderWith(cache: CodeCache, requirePackage: Require): (file: st
     const body = cache.compile(source, file).runInThisContext() as Body;
     // A dictionary, or else V8 makes a hidden class for each of hundreds of names.
     const exports = Object.create(null) as object;
-    body((id) => (id.startsWith(".") ? load(join(dirname(file), id)) : requirePackage(id)), exports, file);
+    const folder = dirname(file);
+    body((id) => (id.startsWith(".") ? load(resolved(id, folder)) : requirePackage(id)), exports, file);
     loaded.set(file, exports);
     return exports;
   };
   return load;
+}
+
+/** Most imports name a file in the same folder. For hundreds of calls of `join`, V8 would start its optimizer. */
+function resolved(id: string, folder: string): string {
+  return id.lastIndexOf("/") === 1 ? folder + sep + id.slice(2) : join(folder, id);
 }
