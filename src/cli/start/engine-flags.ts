@@ -1,4 +1,4 @@
-/** How V8 collects garbage in an agent's process. */
+/** How V8 collects garbage in an agent's process. Less inlining, earlier optimization and `--always-sparkplug` gain nothing. */
 import { createRequire } from "node:module";
 import { setFlagsFromString } from "node:v8";
 
