@@ -57,7 +57,7 @@ test.runIf(existsSync(join(folder, "node_modules"))).for(["ai", "langchain", "op
   { timeout: 120_000 },
   async (framework) => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     const refunds: string[] = [];
     await using server = createServer(({ url = "", method }, response) => {
       response.setHeader("content-type", "application/json");

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, expect } from "vitest";
 
 import { startChromium } from "./chromium.ts";
 
-const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core"), "utf8");
+const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 /** Errors of all pages, and their requests to other origins. */
 const troubles: string[] = [];
 let browser: Browser;
@@ -50,8 +50,11 @@ export const press = async (page: Page, name: string): Promise<void> =>
 
 /** Expects no accessibility violations, no markup injected by users, and no horizontal overflow. */
 export async function expectSound(page: Page): Promise<void> {
-  await page.evaluate(axeSource);
-  const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
+  if (await page.evaluate("globalThis.axe === undefined")) await page.evaluate(axeSource);
+  // All rules run, but axe need not describe or send the elements that pass.
+  const violations = await page.evaluate<axe.Result[]>(
+    `axe.run({ resultTypes: ["violations"] }).then(({ violations }) => violations)`,
+  );
   expect(violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
   expect(await page.locator("img, b").count()).toBe(0);
   expect(await page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(
