@@ -40,7 +40,12 @@ const rows = (asked.length > 0 ? asked : ["20", "22", "24", "26"]).map((version)
   const programs = install(version);
   // Tests that start processes must find the same Node.
   const env = { ...process.env, PATH: `${programs}${delimiter}${process.env["PATH"] ?? ""}` };
-  const args = [join(root, "node_modules", "vitest", "vitest.mjs"), "run", ...forVitest];
+  const args = [
+    join(root, "node_modules", "vitest", "vitest.mjs"),
+    "run",
+    "--experimental.fsModuleCache",
+    ...forVitest,
+  ];
   const { status } = spawnSync(join(programs, "node"), args, {
     cwd: root,
     env,
