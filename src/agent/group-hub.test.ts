@@ -10,6 +10,12 @@ import { GroupHub } from "./group-hub.ts";
 import { LocalGateway } from "./local-gateway.ts";
 import { scheduler, turn, answer, question, command, Listener, hosted, withListener } from "./test-hub.ts";
 
+test("commands from this process always wait for others, to share a sync", () => {
+  const { group, hub, listener } = withListener();
+  for (const session of [5, 5, 6, 5]) hub.propose(listener, [command(session, 1)]);
+  expect(group.proposals.map(({ isWholeBatch }) => isWholeBatch)).toEqual([false, false, false, false]);
+});
+
 describe("answers", () => {
   test("go only to the users that proposed in the session", () => {
     const { group, hub, listener } = withListener();
