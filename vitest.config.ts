@@ -71,7 +71,9 @@ const withPaxos = {
 };
 
 /** Many tests wait. Those outside of `npm test` start processes, which need the cores too. */
-const workersPerCore = process.env["npm_lifecycle_event"] === "test" ? 2 : 1.5;
+const workersPerCore =
+  Number(process.env["QUORATE_WORKERS_PER_CORE"]) ||
+  (process.env["npm_lifecycle_event"] === "test" ? 2 : 1.5);
 
 export default defineConfig({
   ...sources,
