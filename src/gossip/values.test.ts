@@ -36,6 +36,18 @@ describe("shared values", () => {
     expect(agents.readAll("max/m")).toEqual([5, 5, 5]);
   });
 
+  test("G7: are the same at an agent that missed the withdrawal of a deletion from the future", () => {
+    const agents = three();
+    agents.nowMs = 7 * forgetMs;
+    agents.change("a", "last/model", deleted);
+    agents.nowMs = 0;
+    agents.exchangeAll();
+    agents.pass(forgetMs + hourMs, ["a", "b"]);
+    agents.change("a", "last/model", set("new"));
+    agents.exchangeAll();
+    expect(agents.readAll("last/model")).toEqual(["new", "new", "new"]);
+  });
+
   test("get no new set by a removal", () => {
     const agents = three();
     agents.change("a", "dots/s", remove(1));

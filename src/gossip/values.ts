@@ -292,6 +292,8 @@ export class Values {
     const joined = this.#joined.get(key) ?? { state: undefined, sources: [] };
     if (!joined.sources.includes(ledger)) joined.sources = [...joined.sources, ledger];
     this.#joined.set(key, joined);
+    // We may have missed a withdrawal, after which the entry need not cover the one before (G7).
+    if (joined.sources.length === 1) joined.state = undefined;
     const kind = this.kindOf(key);
     const state = this.#joinOne(joined, kind, content);
     if (kind !== (lastKind as Kind) || state === undefined) return;
