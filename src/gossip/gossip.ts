@@ -501,7 +501,6 @@ export class Gossip implements Core<GossipProtocol> {
   #emitEvents({ monotonic, wall }: Now, out: Outbox<GossipProtocol>): void {
     if (this.#changes.length > 0 || monotonic >= this.#endAt || wall < this.values.lastEndMs * 1000)
       pushAll(this.#keys, this.values.takeTurned(wall));
-    this.#endAt = (monotonic + this.values.nextEndMs * 1000 - wall) as Micros;
     if (this.#changes.length > 0) {
       const changes = this.#changes;
       this.#changes = [];
@@ -513,6 +512,7 @@ export class Gossip implements Core<GossipProtocol> {
       }
       out.events.push({ kind: "members", changes });
     }
+    this.#endAt = (monotonic + this.values.nextEndMs * 1000 - wall) as Micros;
     if (this.#keys.length === 0) return;
     out.events.push({ kind: "values", keys: [...new Set(this.#keys)] });
     this.#keys = [];

@@ -460,6 +460,21 @@ describe("a value that ends", () => {
     expect(agents.of("b").takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
   });
 
+  test("G13: is reported at its time, if it has returned because a later writer was forgotten", () => {
+    const agents = three();
+    agents.change("a", "last/gpu0", { kind: "set", value: 0.7, ttlMs: 1000 });
+    agents.exchangeAll();
+    agents.change("b", "last/gpu0", deleted);
+    agents.send("b", "c");
+    const values = agents.of("c");
+    expect(values.takeTurned(agents.now.wall)).toEqual([]);
+    values.forget(agentId("b"));
+    expect(agents.read("c", "last/gpu0")).toBe(0.7);
+    agents.nowMs = 1000;
+    expect(values.nextEndMs).toBe(agents.now.wall / 1000);
+    expect(values.takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
+  });
+
   test("G13: does not come back when its writer restarts, until that writes it again", () => {
     const agents = three();
     agents.change("a", "last/gpu0", bound);

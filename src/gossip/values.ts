@@ -297,10 +297,7 @@ export class Values {
     const kind = this.kindOf(key);
     const state = this.#joinOne(joined, kind, content);
     if (kind !== (lastKind as Kind) || state === undefined) return;
-    const { during, untilMs } = joined.state as LastWrite;
-    if (during === undefined && untilMs === undefined) this.#ending.delete(key);
-    else this.#ending.set(key, this.#endedWithWriter(joined.state as LastWrite) ? undefined : false);
-    this.nextEndMs = Math.min(this.nextEndMs, untilMs ?? Number.POSITIVE_INFINITY);
+    this.#watchEnd(key);
     if (now === undefined) return;
     const { stamp, by } = state as LastWrite;
     if (this.clock.observe(stamp, now.wall)) return;
@@ -308,6 +305,14 @@ export class Values {
     // another.
     if (isOfClock(stamp) && by.startsWith(`${ledger.writer}#`))
       this.#reportClock(ledger.writer, now.monotonic);
+  }
+
+  /** The key may have another last write: notes whether and when that ends (G13). */
+  #watchEnd(key: string): void {
+    const write = this.read(lastKind, key);
+    if (write.during === undefined && write.untilMs === undefined) this.#ending.delete(key);
+    else this.#ending.set(key, this.#endedWithWriter(write) ? undefined : false);
+    this.nextEndMs = Math.min(this.nextEndMs, write.untilMs ?? Number.POSITIVE_INFINITY);
   }
 
   /** One delta may have thousands of such entries, and if our own clock is behind, every writer has some. */
@@ -325,10 +330,8 @@ export class Values {
     if (joined === undefined) return;
     joined.sources = joined.sources.filter((source) => source !== ledger);
     if (joined.sources.length > 0) this.#joinSources(key, joined);
-    else {
-      this.#joined.delete(key);
-      this.#ending.delete(key);
-    }
+    else this.#joined.delete(key);
+    if (this.kindOf(key) === (lastKind as Kind)) this.#watchEnd(key);
   }
 
   #joinSources(key: string, joined: MergedState): void {
