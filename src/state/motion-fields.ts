@@ -6,6 +6,7 @@ import {
   namedRules,
   questionError,
   type Ballot,
+  type Electorate,
   type Question,
   type Rule,
 } from "../voting/index.ts";
@@ -42,10 +43,13 @@ function readAsked(fields: Fields): Asked {
     sealed: fields.value("sealed") === true,
     ...(fields.value("signed") === true && { signed: true as const }),
   };
-  const electorate = { weights: new Map(voters), quorum: asked.quorum, vetoes: new Set(asked.vetoes) };
-  const error = questionError(asked.about) ?? electorateError(electorate);
+  const error = questionError(asked.about) ?? electorateError(electorateOf(asked));
   if (error !== undefined) throw new MalformedError(error);
   return asked;
+}
+
+export function electorateOf({ voters, quorum, vetoes }: Asked): Electorate {
+  return { weights: new Map(voters), quorum, vetoes: new Set(vetoes) };
 }
 
 function readQuestion(fields: Fields): Question {
@@ -71,7 +75,7 @@ function readRule(fields: Fields): Rule {
 }
 
 /** A question, or the reason for a ballot. */
-export function readText(fields: Fields, field: string): string {
+function readText(fields: Fields, field: string): string {
   const text = fields.value(field);
   if (typeof text !== "string" || text === "" || !isWellFormed(text))
     throw new MalformedError(`${field} is not a text`);
@@ -80,7 +84,13 @@ export function readText(fields: Fields, field: string): string {
   return text;
 }
 
-export function readBallot(given: Json | undefined): Ballot {
+/** Reads a ballot and its reason, from a command or from what the voter signed. */
+export function readGivenBallot(fields: Fields, voter: string): GivenBallot {
+  const reason = fields.value("reason") !== undefined && { reason: readText(fields, "reason") };
+  return { voter, ballot: readBallot(fields.value("ballot")), ...reason };
+}
+
+function readBallot(given: Json | undefined): Ballot {
   const fields = new Fields(given);
   if (fields.value("abstain") === true) return { abstain: true };
   if (typeof fields.value("number") === "number") return { number: fields.value("number") as number };

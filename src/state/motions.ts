@@ -5,16 +5,9 @@
  */
 import { limits, MalformedError } from "../core/index.ts";
 import { canonicalJson, encodeJson, type Json } from "../core/json.ts";
-import {
-  ballotError,
-  isDecided,
-  outcomeOf,
-  type Ballot,
-  type Electorate,
-  type Outcome,
-} from "../voting/index.ts";
+import { ballotError, isDecided, outcomeOf, type Ballot, type Outcome } from "../voting/index.ts";
 import type { Fields } from "./fields.ts";
-import { type Asked, type GivenBallot, readBallot, readMotion, readText } from "./motion-fields.ts";
+import { type Asked, electorateOf, type GivenBallot, readGivenBallot, readMotion } from "./motion-fields.ts";
 import type { Table, TableClock, TableContext, TableMachineParts } from "./table.ts";
 import { recordQuery, type RecordReply } from "./sealed-records.ts";
 import {
@@ -77,11 +70,7 @@ export const motionParts: TableMachineParts = {
   },
   queries: {
     fill: (table) => table.size / limits.motionsMax,
-    get: (table, fields, clock) => {
-      const name = fields.name("name");
-      const row = find(table, name, clock);
-      return row === undefined ? null : stateOf(name, row, clock);
-    },
+    get: look,
     list,
     [recordQuery]: record,
   },
@@ -139,7 +128,7 @@ function cast(table: Table, fields: Fields, context: TableContext): Json {
     return { kind: "sign", sha256 } satisfies SignAnswer;
   const { sent, last } =
     sha256 === undefined ? {} : readSignedBallot(table, fields, context, { name, sha256 });
-  const given = sent === undefined ? unsignedBallot(fields, voter) : ballotOf(sent);
+  const given = sent === undefined ? readGivenBallot(fields, voter) : ballotOf(sent);
   const because = ballotError(given.ballot, row.asked.about);
   if (because !== undefined) return { kind: "badBallot", because } satisfies CastAnswer;
   if (sent && last && sent.number < last.number)
@@ -149,11 +138,6 @@ function cast(table: Table, fields: Fields, context: TableContext): Json {
   const isClosed = isDecided(row.asked.about, electorateOf(row.asked), ballotsOf(ballots));
   store(table, name, { ...row, ballots, isClosed });
   return { kind: "counted" } satisfies CastAnswer;
-}
-
-function unsignedBallot(fields: Fields, voter: string): GivenBallot {
-  const reason = fields.value("reason") !== undefined && { reason: readText(fields, "reason") };
-  return { voter, ballot: readBallot(fields.value("ballot")), ...reason };
 }
 
 /** `none`: why the motion has no record, as the end of a sentence about it. */
@@ -184,11 +168,11 @@ function close(table: Table, fields: Fields, context: TableContext): Json {
   return true;
 }
 
-/** Returns the state. It is a command, so it advances the time, and its index tells a waiting client where to watch from. */
-function look(table: Table, fields: Fields, context: TableContext): Json {
+/** Returns the state. As a command it advances the time, and its index tells a waiting client where to watch from. */
+function look(table: Table, fields: Fields, clock: TableClock): Json {
   const name = fields.name("name");
-  const row = find(table, name, context);
-  return row === undefined ? null : stateOf(name, row, context);
+  const row = find(table, name, clock);
+  return row === undefined ? null : stateOf(name, row, clock);
 }
 
 /** Deletes a closed motion. Its name may then be used for another one. */
@@ -231,10 +215,6 @@ function stateOf(name: string, row: MotionRow, { now, time }: TableClock): Motio
   const whole = { ...state, ballots };
   // Measured as a page of `list`, which one large motion must not break.
   return encodeJson({ motions: [whole], next: name }).length <= limits.replyBytesMax ? whole : state;
-}
-
-function electorateOf({ voters, quorum, vetoes }: Asked): Electorate {
-  return { weights: new Map(voters), quorum, vetoes: new Set(vetoes) };
 }
 
 function ballotsOf(given: readonly GivenBallot[]): Map<string, Ballot> {

@@ -4,8 +4,7 @@ import { type LastWord, withWord } from "../attestation/numbered.ts";
 import { encodeText, MalformedError } from "../core/index.ts";
 import { canonicalJson } from "../core/json.ts";
 import { Fields } from "./fields.ts";
-import { readBallot, readText } from "./motion-fields.ts";
-import type { Asked, GivenBallot } from "./motion-fields.ts";
+import { type Asked, type GivenBallot, readGivenBallot } from "./motion-fields.ts";
 import { type AsOf, ownWord, statementsMachine } from "./statements.ts";
 import type { Table, TableContext } from "./table.ts";
 
@@ -33,9 +32,7 @@ export function ballotContent(
 export function ballotOf({ by: voter, signed }: LastWord): GivenBallot {
   if (signed.length > 1)
     return { voter, ballot: { abstain: true }, reason: "signed two different ballots with one number" };
-  const fields = new Fields(contentOf(signed[0]!.envelope).predicate);
-  const reason = fields.value("reason") !== undefined && { reason: readText(fields, "reason") };
-  return { voter, ballot: readBallot(fields.value("ballot")), ...reason };
+  return readGivenBallot(new Fields(contentOf(signed[0]!.envelope).predicate), voter);
 }
 
 /** The ballot in a command, and what the voter's stored ballot would become with it. Stores nothing. Throws `MalformedError`. */
