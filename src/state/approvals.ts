@@ -90,8 +90,10 @@ function refusalsIn({ hash, approvals }: Request): readonly (ApproverRefusal & {
   return [...(corrected?.refusals ?? []), ...(refused ? [{ ...refused, hash }] : [])];
 }
 
-/** The refusal that blocks a correction to these arguments. After `limits.refusalsMax` refusals, the last one blocks all. */
-export function earlierRefusal({ refused, corrected }: Approvals, hash: string): ApproverRefusal | undefined {
+/** The refusal that blocks these arguments (S44). After `limits.refusalsMax` refusals, the last one blocks all. */
+export function refusalOf(request: Request | undefined, hash: string): ApproverRefusal | undefined {
+  const { refused, corrected } = request?.approvals ?? {};
+  if (request?.hash === hash) return refused;
   const refusals = corrected?.refusals ?? [];
   return (
     refusals.find((each) => each.hash === hash) ??

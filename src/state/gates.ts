@@ -11,12 +11,12 @@ import {
   type Approvals,
   askUnder,
   countedFor,
-  earlierRefusal,
   isSamePolicy,
   newApprovals,
   onlyRefusals,
   type Person,
   type ApproverRefusal,
+  refusalOf,
   usedUp,
 } from "./approvals.ts";
 import type { Fields } from "./fields.ts";
@@ -244,7 +244,7 @@ function objectionTo(
   kept: Approvals | undefined,
   fields: Fields,
 ): Json | undefined {
-  const refused = kept === undefined ? row?.approvals && earlierRefusal(row.approvals, hash) : kept.refused;
+  const refused = refusalOf(row, hash);
   if (refused !== undefined) return refusedAnswer(fields, refused);
   if (kept === undefined && rule !== undefined && fields.value("args") === undefined)
     return showArguments(fields);
@@ -279,10 +279,7 @@ function startCertified(
     throw new MalformedError("a rule decides on this gate by statements, so it can't have approvers");
   // Not `find`: the rule hides the request, with its refusals.
   const before = table.get<GateRow>(gateKey(name));
-  const refused =
-    before?.hash === hash
-      ? before.approvals?.refused
-      : before?.approvals && earlierRefusal(before.approvals, hash);
+  const refused = refusalOf(before, hash);
   if (refused !== undefined) return refusedAnswer(fields, refused);
   if (args === undefined) return showArguments(fields);
   const { verdict, certified } = certify(table, context, { args, says, policy }, nameOf(context), index);

@@ -59,9 +59,9 @@ export const approvalBugs = [
   {
     ...inGates,
     bug: "a refused action runs on earlier approvals",
-    file: "src/state/gates.ts",
-    text: ": kept.refused;",
-    becomes: ": undefined;",
+    file: "src/state/approvals.ts",
+    text: "=== hash) return refused;",
+    becomes: "=== hash) return undefined;",
     title: "S44: end with one refusal, which corrections don't hide",
   },
   {
