@@ -2,6 +2,7 @@
 import { promisify } from "node:util";
 import fc from "fast-check";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { notDone } from "../src/core/errors.ts";
 import type { Disk } from "../src/journal/disk.ts";
 import { nodeFaceClock } from "../src/platform/face-clock.ts";
 import { runJournalTests } from "../src/testing/journals.ts";
@@ -160,6 +161,17 @@ describe("a writer", () => {
     const [flushing, other] = [writer.flush(), take(engine)];
     await expect(flushing).rejects.toMatchObject({ code: "DATA_LOCKED" });
     (await other).close();
+  });
+
+  it("sends nothing more if it is closed between two attempts", async () => {
+    const engine = new MemoryEngine();
+    const writer = await take(engine);
+    const commit = vi.spyOn(engine, "commit").mockImplementationOnce(async () => {
+      process.nextTick(() => writer.close());
+      throw notDone("CANNOT_CONNECT", "The connection broke.", "");
+    });
+    await expect(writer.flush()).rejects.toMatchObject({ code: "CLOSED" });
+    expect(commit).toHaveBeenCalledOnce();
   });
 
   it("E4: goes on retrying after its process stood still, and gives up after 3 s of waiting", async () => {

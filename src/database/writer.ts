@@ -233,6 +233,7 @@ export class Writer {
     transaction: Transaction,
     turn: "first" | "again",
   ): Promise<boolean> {
+    if (this.#failure !== undefined) throw this.#failure;
     try {
       if (await this.engine.commit(expected, transaction)) return true;
       const { head } = transaction;
