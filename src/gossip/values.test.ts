@@ -48,6 +48,24 @@ describe("shared values", () => {
     expect(agents.readAll("last/model")).toEqual(["new", "new", "new"]);
   });
 
+  test("G7: are the same at an agent that missed such withdrawals of two writers", () => {
+    const agents = three();
+    const writers = ["a", "b"] as const;
+    agents.nowMs = 7 * forgetMs;
+    agents.change("a", "last/model", deleted);
+    agents.nowMs = 0;
+    // As if it had copied the entry while `a` was gone.
+    agents
+      .of("b")
+      .write(keyFor("last/model"), agents.of("a").stateOf(keyFor("last/model")) as Json, agents.now);
+    agents.exchangeAll();
+    agents.pass(forgetMs + hourMs, writers);
+    for (const name of writers) agents.change(name, "last/model", set("new"));
+    agents.exchangeAll(writers);
+    agents.exchangeAll();
+    expect(agents.readAll("last/model")).toEqual(["new", "new", "new"]);
+  });
+
   test("get no new set by a removal", () => {
     const agents = three();
     agents.change("a", "dots/s", remove(1));

@@ -71,6 +71,8 @@ interface MergedState {
   state: unknown;
   /** Ledgers with an entry for the key. */
   sources: readonly Ledger[];
+  /** For the kind `last`: a source whose entry is `state`. */
+  winner: Ledger | undefined;
 }
 
 export class Values {
@@ -289,14 +291,14 @@ export class Values {
       this.#removeSource(key, ledger);
       return;
     }
-    const joined = this.#joined.get(key) ?? { state: undefined, sources: [] };
+    const joined = this.#joined.get(key) ?? { state: undefined, sources: [], winner: undefined };
     if (!joined.sources.includes(ledger)) joined.sources = [...joined.sources, ledger];
     this.#joined.set(key, joined);
-    // We may have missed a withdrawal, after which the entry need not cover the one before (G7).
-    if (joined.sources.length === 1) joined.state = undefined;
     const kind = this.kindOf(key);
-    const state = this.#joinOne(joined, kind, content);
+    const state = this.#joinOne(joined, kind, ledger, content);
     if (kind !== (lastKind as Kind) || state === undefined) return;
+    // An entry loses against the one that it replaces only if we missed a withdrawal between them (G7).
+    if (joined.winner === ledger && joined.state !== state) this.#joinSources(key, joined);
     this.#watchEnd(key);
     if (now === undefined) return;
     const { stamp, by } = state as LastWrite;
@@ -336,13 +338,20 @@ export class Values {
 
   #joinSources(key: string, joined: MergedState): void {
     joined.state = undefined;
-    for (const source of joined.sources) this.#joinOne(joined, this.kindOf(key), source.get(key)?.content);
+    for (const source of joined.sources)
+      this.#joinOne(joined, this.kindOf(key), source, source.get(key)?.content);
   }
 
-  #joinOne(joined: MergedState, kind: Kind | undefined, content: Uint8Array | undefined): unknown {
+  #joinOne(
+    joined: MergedState,
+    kind: Kind | undefined,
+    source: Ledger,
+    content: Uint8Array | undefined,
+  ): unknown {
     const state = kind && this.#stateIn(kind, content);
     if (kind === undefined || state === undefined) return undefined;
     joined.state = joined.state === undefined ? state : kind.lattice.join(joined.state, state);
+    if (joined.state === state) joined.winner = source;
     return state;
   }
 
