@@ -265,3 +265,13 @@ it.each([
   undone(write);
   expect(shared[field]).toBe(before);
 });
+
+it.each([
+  ["constructor", "of"],
+  ["push", "count"],
+])("S7: neither can %s and %s in place of the indexes of an array", (row, column) => {
+  const shared = Reflect.get([], row) as Data;
+  const before = shared[column];
+  changeAtomically([[0]], (grid) => void ((grid as Record<string, Data>)[row]![column] = 1));
+  expect(shared[column]).toBe(before);
+});

@@ -112,8 +112,7 @@ class UndoRecorder implements ProxyHandler<object> {
 
   get(target: object, key: PropertyKey): unknown {
     const value = (target as Record<PropertyKey, unknown>)[key];
-    if (typeof value === "function" && !Array.isArray(target))
-      (this.#inherited ??= new InheritedFunctions()).watch(value);
+    if (typeof value === "function") (this.#inherited ??= new InheritedFunctions()).watch(value);
     if (typeof value !== "object" || value === null || this.#dataOf.has(value)) return value;
     // A key from a client may be `__proto__`: writes through it would change every object of the process.
     if (!Object.hasOwn(target, key)) return key === "__proto__" ? undefined : value;
