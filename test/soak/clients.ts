@@ -52,9 +52,9 @@ export class Record {
   acknowledged = 0;
   unknown = 0;
   notDone = 0;
-  /** The longest time without any answer, and its end. */
-  longestGap: { readonly ms: number; readonly endedMs: number } = { ms: 0, endedMs: 0 };
-  #lastMs = 0;
+  /** The longest time between two answers. */
+  longestGapMs = 0;
+  #lastMs = Infinity;
   #lastValue = 0;
 
   get nowMs(): number {
@@ -73,10 +73,9 @@ export class Record {
 
   noteAnswer(): void {
     this.acknowledged += 1;
-    const endedMs = this.nowMs;
-    const ms = endedMs - this.#lastMs;
-    if (ms > this.longestGap.ms) this.longestGap = { ms, endedMs };
-    this.#lastMs = endedMs;
+    const { nowMs } = this;
+    this.longestGapMs = Math.max(this.longestGapMs, nowMs - this.#lastMs);
+    this.#lastMs = nowMs;
   }
 }
 
@@ -87,7 +86,8 @@ export async function connectWithRetries(
 ): Promise<Host | undefined> {
   while (!isGivenUp()) {
     try {
-      return await connect({ ...options, timeoutMs: 1000 });
+      // On a busy machine, all TLS handshakes together take seconds. With a short timeout, each would start over forever.
+      return await connect({ ...options, timeoutMs: 10_000 });
     } catch (error) {
       if (!(error instanceof QuorateError && error.code === "CANNOT_CONNECT")) throw error;
       await sleep(50);
@@ -114,11 +114,22 @@ export class RecordingClient {
   /** By key: the latest known version. */
   readonly #versions = new Map<string, number>();
   #stopped = false;
+  #answerCount = 0;
   readonly #done: Promise<void>;
 
   constructor(options: ClientOptions) {
     this.#o = options;
     this.#done = this.#run();
+  }
+
+  /** Resolves after its next answer. Reports a failure if none comes in time. `when` ends that report. */
+  async expectAnswer(withinMs: number, when: string, signal?: AbortSignal): Promise<void> {
+    const { record, number, failed } = this.#o;
+    const [before, endMs] = [this.#answerCount, record.nowMs + withinMs];
+    while (this.#answerCount === before && signal?.aborted !== true) {
+      if (record.nowMs > endMs) return failed(`client ${number} has no answer ${withinMs} ms ${when}`);
+      await sleep(20);
+    }
   }
 
   /** Resolves after its last call. */
@@ -188,6 +199,7 @@ export class RecordingClient {
       try {
         const answer = await attempt({ timeoutMs, ...(requestId !== undefined && { requestId }) });
         record.noteAnswer();
+        this.#answerCount += 1;
         return answer;
       } catch (error) {
         if (!(error instanceof QuorateError) || !expectedErrors.has(error.code)) this.#unexpected(error);

@@ -86,7 +86,7 @@ class Tally {
     this.acknowledged += record.acknowledged;
     this.unknown += record.unknown;
     this.notDone += record.notDone;
-    this.longestGapMs = Math.max(this.longestGapMs, record.longestGap.ms);
+    this.longestGapMs = Math.max(this.longestGapMs, record.longestGapMs);
     if (findings.length > 0) this.failed.push(plan.seed);
     for (const [kind, count] of faults) this.#faults.set(kind, (this.#faults.get(kind) ?? 0) + count);
   }
@@ -109,7 +109,7 @@ class Tally {
 
 function describe({ plan, record, faults }: RoundResult): string {
   const count = [...faults.values()].reduce((sum, one) => sum + one, 0);
-  const gap = `${(record.longestGap.ms / 1000).toFixed(1)} s`;
+  const gap = `${(record.longestGapMs / 1000).toFixed(1)} s`;
   return `seed ${plan.seed}: ${plan.settings.length} agents with ${plan.settings[0]?.mechanism ?? ""}${plan.hasKeys ? " over TLS" : ""}, ${count} faults, ${record.acknowledged} calls answered, ${record.unknown} unknown, longest gap ${gap}`;
 }
 

@@ -1,4 +1,4 @@
-/** Injects the faults of a plan. They affect at most a minority of the agents at a time, except for blackouts. */
+/** Injects the faults of a plan. Except for blackouts, they hit a minority of the agents at a time. Others may still be restarting. */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../src/core/assert.ts";
@@ -24,7 +24,7 @@ type Undo = () => void | Promise<void>;
 
 export class Nemesis {
   readonly #o: NemesisOptions;
-  readonly #startedMs = performance.now();
+  #startedMs = 0;
   /** By agent: the number of its current faults. */
   readonly #victims = new Map<Agent, number>();
   readonly #underWay = new Set<Promise<void>>();
@@ -41,6 +41,7 @@ export class Nemesis {
 
   /** Resolves when the last fault is over, or at once if `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
+    this.#startedMs = performance.now();
     const end = (): void => this.#ending.abort();
     signal.addEventListener("abort", end, { once: true });
     for (const fault of this.#o.plan.faults) {

@@ -91,6 +91,7 @@ export async function soakReplicas(
       await fault(replicas.find(({ address }) => address === head?.address) ?? replicas[0]!);
     }
     await serves();
+    await Promise.all(clients.map(async (client) => client.expectAnswer(30_000, "after the last fault")));
     await Promise.all(clients.map(async (client) => client.stop()));
     findings.push(...judge(record, new CommittedEntries(failed), "inTheMiddle"));
     return { findings, epochs: (await engine.head())?.epoch ?? 0, answers: record.acknowledged };

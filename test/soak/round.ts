@@ -88,9 +88,12 @@ class Round {
       ),
     );
     this.#clients = this.#startClients();
+    // Faults would show nothing while the clients are still connecting.
+    await this.#expectAnswers("after the start");
     await this.#nemesis.run(signal);
     const calmFromMs = this.#record.nowMs;
-    if (!signal.aborted) await this.#recover(calmFromMs);
+    if (!signal.aborted)
+      await Promise.all([this.#recover(calmFromMs), this.#expectAnswers("after the last fault")]);
     await Promise.all(this.#clients.map(async (client) => client.stop()));
     if (!signal.aborted) await this.#agree(calmFromMs);
     this.#findings.push(...judge(this.#record, this.#decided, signal.aborted ? "inTheMiddle" : "complete"));
@@ -153,6 +156,12 @@ class Round {
   #handOver(to: Agent): void {
     // The transfer may fail, which is fine. It must not break anything.
     this.#observers[0]?.group.transferLeadership(to.id, { timeoutMs: 2000 }).catch(() => {});
+  }
+
+  async #expectAnswers(when: string): Promise<void> {
+    await Promise.all(
+      this.#clients.map(async (one) => one.expectAnswer(recoveryMsMax, when, this.#o.signal)),
+    );
   }
 
   /** Each agent must serve a client again. */
