@@ -27,6 +27,14 @@ describe("the running hash", () => {
     expect(hashOf([2 ** 40])).not.toBe(hashOf([0]));
   });
 
+  it("stays the same if it is read midway", () => {
+    const hash = new RunningHash();
+    hash.add(1);
+    hash.digest();
+    hash.add(2);
+    expect(hash.digest()).toBe(hashOf([1, 2]));
+  });
+
   it("is 16 hexadecimal digits", () => {
     expect(hashOf([])).toMatch(/^[0-9a-f]{16}$/);
   });

@@ -1,6 +1,6 @@
 /** A running hash of all inputs and outputs of a cluster. */
 import { crc32 } from "../../core/checksum.ts";
-import { emptyHash, hashView } from "../../state/hash.ts";
+import { emptyHash, type Hash128, hashView } from "../../state/hash.ts";
 
 /** Two runs of the same seed must have the same one. It is not cryptographic. */
 export class RunningHash {
@@ -8,18 +8,21 @@ export class RunningHash {
   readonly #numbers = new Float64Array(256);
   readonly #view = new DataView(this.#numbers.buffer);
   #count = 0;
-  readonly #hash = emptyHash();
+  #hash = emptyHash();
 
   add(value: number): void {
     this.#numbers[this.#count] = value;
     this.#count += 1;
-    if (this.#count === this.#numbers.length) this.#fold();
+    if (this.#count < this.#numbers.length) return;
+    this.#hash = this.#folded();
+    this.#count = 0;
   }
 
-  #fold(): void {
-    const { a, b } = this.#hash;
-    hashView(this.#view, 0, this.#count * Float64Array.BYTES_PER_ELEMENT, this.#hash, a, b);
-    this.#count = 0;
+  #folded(): Hash128 {
+    const hash = { ...this.#hash };
+    if (this.#count > 0)
+      hashView(this.#view, 0, this.#count * Float64Array.BYTES_PER_ELEMENT, hash, hash.a, hash.b);
+    return hash;
   }
 
   /** Adds everything in plain data, such as a message. */
@@ -34,8 +37,7 @@ export class RunningHash {
 
   /** 16 hexadecimal digits. */
   digest(): string {
-    if (this.#count > 0) this.#fold();
-    const { a, b } = this.#hash;
+    const { a, b } = this.#folded();
     return [a, b].map((word) => (word >>> 0).toString(16).padStart(8, "0")).join("");
   }
 }
