@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { drawOptions } from "./draw-options.ts";
 import type { SimulationOptions } from "./options.ts";
 import { happens } from "./faults/recurring.ts";
+import { optionLines } from "./tracing/report.ts";
 
 const seeds = Array.from({ length: 400 }, (_, at) => at + 1);
 const swarm = seeds.map((seed) => drawOptions(seed));
@@ -91,4 +92,11 @@ describe("the swarm", () => {
       expect(storm.joiners).toBeLessThan(4);
     }
   });
+});
+
+it("a report describes options that lack the optional fields", () => {
+  const options = drawOptions(1, { profile: "light" });
+  const { early: _early, ...snapshots } = options.snapshots;
+  const { stays: _stays, ...holders } = options.holders;
+  expect(optionLines({ ...options, snapshots, holders })).toEqual(optionLines(options));
 });

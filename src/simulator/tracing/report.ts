@@ -22,6 +22,7 @@ export function agentLine({ name, condition, core, applied, mirror }: SimulatedA
 export function optionLines(options: SimulationOptions): readonly string[] {
   const lines = new Map<string, string[]>();
   for (const { path, value } of differences({ ...plainWorld, agents: 0 }, options)) {
+    if (value === undefined) continue;
     const [subject = "", ...rest] = path;
     const words = worldText(value).replaceAll(/["{}]/g, "").replaceAll(":", " ").replaceAll(",", ", ");
     lines.set(subject, [...(lines.get(subject) ?? []), [...rest, words].join(" ")]);
