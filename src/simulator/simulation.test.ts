@@ -3,7 +3,8 @@ import { describe, expect, it } from "vitest";
 import { drawOptions } from "./draw-options.ts";
 import { countLines, failureLines, optionLines, replayCommand } from "./tracing/report.ts";
 import { Simulation, type RunCounts, type RunResult } from "./simulation.ts";
-import { productionParts } from "./agents/parts.ts";
+import { productionParts, type Parts } from "./agents/parts.ts";
+import { replacing } from "./agents/watched.ts";
 
 function run(seed: number): RunResult {
   return new Simulation(drawOptions(seed, { seconds: 4 })).run();
@@ -63,6 +64,17 @@ describe("a run", { timeout: 100_000 }, () => {
     expect(failure).toBeUndefined();
     expect(counts).toMatchObject({ elections: 2, lost: 0, crashes: 0 });
     expect(counts.commands).toBeGreaterThan(20);
+  });
+
+  it("fails if the map rejects valid commands", () => {
+    const apply = (): never => {
+      throw new Error("no");
+    };
+    const createState: Parts["createState"] = (machines, rules) =>
+      productionParts.createState({ ...machines, map: replacing(machines["map"]!, { apply }) }, rules);
+    const options = drawOptions(1, { profile: "light", agents: 1, seconds: 2 });
+    const { failure } = new Simulation(options, { parts: { ...productionParts, createState } }).run();
+    expect(failure?.invariant).toBe("plainMap");
   });
 
   it("of every size converges, from one agent to seven", () => {

@@ -383,6 +383,9 @@ export class SimulatedClient {
     if (command === undefined) return;
     this.#unsettled.delete(sequence);
     this.commandsAnswered += 1;
+    // Only a script may send an invalid command.
+    if (answer === undefined && command.call !== undefined && command.settled === undefined)
+      throw new Violation("plainMap", `the map rejects a valid ${command.call.input.kind}`);
     command.settled?.(answer);
     if (command.call === undefined || answer === undefined) return;
     const outcome = mapAnswerCodec.decode(answer.bytes);
