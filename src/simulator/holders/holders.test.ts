@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { drawOptions } from "../draw-options.ts";
 import { Simulation, type RunResult } from "../simulation.ts";
 import type { HolderOptions } from "../options.ts";
+import { Statements } from "./statement-use.ts";
 
 function run(seed: number, holders: Partial<HolderOptions>): RunResult {
   const light = drawOptions(seed, { profile: "light", agents: 3, seconds: 6 });
@@ -61,5 +62,23 @@ describe("simulated holders", { timeout: 100_000 }, () => {
     expect(counts.tasks).toBeGreaterThan(0);
     expect(counts.stays).toBeGreaterThan(0);
     expect(run(3, { stays: true }).hash).toBe(hash);
+  });
+});
+
+describe("the check of verdicts", () => {
+  function hear(stands: "affirms" | "revoked", needed: number): void {
+    const statements = new Statements(["ann", "bob"], []);
+    statements.sign("bob", "affirm");
+    const [id = ""] = statements.of("bob").keys();
+    statements.heard({ asOf: { index: 1, timeMs: 0 }, stands: [{ by: "bob", stands, id }], needed });
+  }
+
+  it("rejects a revocation that the signer never asked for", () => {
+    expect(() => hear("revoked", 2)).toThrow("never revoked");
+  });
+
+  it("counts the affirmations itself", () => {
+    expect(() => hear("affirms", 1)).not.toThrow();
+    expect(() => hear("affirms", 0)).toThrow("1 of 2 affirm");
   });
 });

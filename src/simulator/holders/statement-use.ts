@@ -18,7 +18,12 @@ interface SentStatement {
   /** The entries at which the group stored and revoked it, once its signer has heard of them. */
   storedAt?: number;
   revokedAt?: number;
+  /** Its signer has asked to revoke it. */
+  mayBeRevoked?: true;
 }
+
+/** The policy needs this many affirmations. */
+const atLeast = 2;
 
 export class Statements {
   /** Number of verdicts that were checked. */
@@ -87,6 +92,12 @@ export class Statements {
       if (wrong !== undefined)
         throw new Violation("oneVerdict", `as of entry ${index}, ${stand.by} ${stand.stands}, but ${wrong}`);
     }
+    const count = stands.filter((stand) => stand.stands === "affirms").length;
+    if (needed !== Math.max(0, atLeast - count))
+      throw new Violation(
+        "oneVerdict",
+        `as of entry ${index}, ${count} of ${atLeast} affirm, but ${needed} more are needed`,
+      );
   }
 
   #wrongIn({ by, stands, id = "" }: Stand, index: number): string | undefined {
@@ -99,7 +110,7 @@ export class Statements {
     if (shown === undefined) return "it never signed that";
     if (stored.some((other) => other !== shown && other.number >= shown.number))
       return "it has signed a later one, or another one";
-    if (stands === "revoked") return undefined;
+    if (stands === "revoked") return shown.mayBeRevoked ? undefined : "it never revoked that";
     if ((shown.revokedAt ?? Number.POSITIVE_INFINITY) <= index) return "it has revoked that";
     return (stands === "affirms") === (shown.verdict === "affirm") ? undefined : "it said the opposite";
   }
@@ -127,6 +138,7 @@ export function* attest(process: HolderProcess, statements: Statements): Corouti
   }
   if (process.chance(0.3)) {
     const id = idOf(simulatedVerifier, own.signed);
+    own.mayBeRevoked = true;
     const [isRevoked, index] = yield* process.ask<boolean>("statements", "revoke", {
       id,
       reason: "a mistake",
@@ -134,7 +146,7 @@ export function* attest(process: HolderProcess, statements: Statements): Corouti
     if (isRevoked) own.revokedAt = index;
   }
   for (const again of [...earlier, own]) if (process.chance(0.3)) yield* send(process, again);
-  const policy = { atLeast: 2, of: statements.names };
+  const policy = { atLeast, of: statements.names };
   const question = { name: about.says, sha256: about.subject.sha256, policy };
   const [explanation] = yield* process.ask<Explanation>("statements", "look", question);
   statements.heard(explanation);
