@@ -34,6 +34,11 @@ describe("a plan", () => {
     expect(short(plan({ ...load, ...stakes }))).toBe(expected);
   });
 
+  it.each(["crash", "lies"] as const)("says how many members outlive a machine: %s", (faults) => {
+    const members = numberIn(plan({ ...load, faults, failures: 0 }).changes, /outlive a machine: (\d+)/);
+    expect(plan({ ...load, faults, failures: 1 })).toMatchObject({ members });
+  });
+
   it("asks for no more members if only a slow disk misses the deadline", () => {
     expect(plan({ ...load, deadlineMs: 5.5 }).changes[0]).toBe("Allow 6.7 ms: raft with 3.");
   });
