@@ -144,6 +144,16 @@ describe("a link with a flaw fails the test for that flaw", () => {
     expect(await failedBy(flaw, title)).toContain(title);
   });
 
+  it("links that deliver a pulse inside the call that sends it", async () => {
+    const connect: LinkSubject["connect"] = async (agents) =>
+      (await inMemory.connect(agents)).map((end, at) => {
+        const pulse = (to: AgentId): void => agents.find(({ id }) => id === to)!.events.heard(agents[at]!.id);
+        return { ...end, network: withFlaw(end.network, { pulse }) };
+      });
+    const title = "a pulse is heard";
+    expect(await failures((collect) => runLinkTests(collect, { connect }), title)).toEqual([title]);
+  });
+
   const memory = new Uint8Array(1000);
   it.each<[string, (encoded: Encoded, from: AgentId) => Uint8Array]>([
     ["only the first part of a tail", ({ tail }) => concatBytes(tail.slice(0, 1))],

@@ -134,10 +134,17 @@ class TestNetwork {
   }
 
   send(from: TestAgent, to: AgentId, channel: Channel, ...messages: readonly TestMessage[]): void {
+    this.turn(from, (network) => {
+      for (const message of messages) network.send(to, group, channel, message);
+    });
+  }
+
+  /** Sends and flushes. Nothing may arrive meanwhile. */
+  turn({ network }: TestAgent, send: (network: Network) => void): void {
     this.#sending.yes = true;
     try {
-      for (const message of messages) from.network.send(to, group, channel, message);
-      from.network.flush();
+      send(network);
+      network.flush();
     } finally {
       this.#sending.yes = false;
     }
@@ -263,8 +270,7 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
     const [one, other] = threeOf(net);
     const message = { number: 1, bytes: noise(prng) };
     net.send(one, agentId("nobody"), "stream", message);
-    one.network.send(other.id, groupName("unknown"), "stream", message);
-    one.network.flush();
+    net.turn(one, (network) => network.send(other.id, groupName("unknown"), "stream", message));
     await net.arrives(one, other, { number: 2, bytes: noise(prng) });
     demand(
       other.received.every(({ number }) => number === 2),
@@ -275,8 +281,7 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
   "a pulse is heard": async (net) => {
     const [one, other] = threeOf(net);
     for (let tries = 0; tries < triesMax && other.heard.length === 0; tries++) {
-      one.network.pulse(other.id);
-      one.network.flush();
+      net.turn(one, (network) => network.pulse(other.id));
       await pause(retryMs / 10);
     }
     demand(other.heard[0] === one.id, "a pulse is not heard");
