@@ -16,6 +16,7 @@ import { SmallRun } from "./small-run.ts";
 export class PbftRun extends SmallRun {
   readonly #group: ByzantineGroup;
   #collusion: Collusion | undefined;
+  readonly #isSlow: boolean[] = [];
   #puts = 0;
 
   constructor({ seed, agents: members, network }: SimulationOptions, trace: TraceSink | undefined) {
@@ -79,10 +80,11 @@ export class PbftRun extends SmallRun {
     this.#member(agent).diskHangsUntil = this.events.now + micros;
   }
 
-  setSlow({ name }: Actor, isSlow: boolean): void {
+  setSlow({ name, index }: Actor, isSlow: boolean): void {
+    this.#isSlow[index] = isSlow;
     for (const other of this.agents)
       for (const link of [`${name} ${other.name}`, `${other.name} ${name}`])
-        this.#group.slow.set(link, isSlow ? slowFactor : 1);
+        this.#group.slow.set(link, isSlow || this.#isSlow[other.index] === true ? slowFactor : 1);
   }
 
   setLost(from: Actor, to: Actor, isLost: boolean): void {

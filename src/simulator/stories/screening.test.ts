@@ -97,3 +97,10 @@ test.each(["pbft", "gossip"] as const)("the loss of messages ends with a story f
   const { end } = played("title: x\nloss: 100%\nput k v at a1\nwait 1s", mechanism, Infinity);
   expect(end).not.toHaveProperty("violated");
 });
+
+test("a slow PBFT member stays slow when another one speeds up", () => {
+  const story = "title: Slow.\nagents: 4\nlatency: 1ms\nslow down {a1,a2}\nspeed up a2\nput k v at a1";
+  const { flights } = played(story, "pbft", 30_000).film;
+  const { time, arrives } = flights.find(({ kind, to }) => kind === "prePrepare" && to === "a2")!;
+  expect(arrives! - time).toBeGreaterThanOrEqual(5000);
+});
