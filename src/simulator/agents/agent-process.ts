@@ -12,7 +12,7 @@ export class SimulatedProcess {
   /** Tasks that wait until it resumes. */
   #held: (() => void)[] = [];
   /** Completed disk operations that wait too. The disk itself drops those from before a crash. */
-  #heldDisk: (() => void)[] = [];
+  readonly #heldDisk: (() => void)[] = [];
   /** Length of the next turn. */
   #stallMicros = 0;
   #inLongTurn = false;
@@ -53,16 +53,12 @@ export class SimulatedProcess {
 
   resume(): void {
     this.#condition = "running";
-    const held = this.#held;
-    this.#held = [];
-    for (const task of held) this.#events.after(0, task);
+    for (const task of this.#held.splice(0)) this.#events.after(0, task);
     this.releaseDisk();
   }
 
   releaseDisk(): void {
-    const held = this.#heldDisk;
-    this.#heldDisk = [];
-    for (const task of held) this.#events.after(0, task);
+    for (const task of this.#heldDisk.splice(0)) this.#events.after(0, task);
   }
 
   /** Makes the next turn take at least this long: its messages leave at the end, and inputs wait. */
@@ -88,13 +84,7 @@ export class SimulatedProcess {
 
   /** Schedules `task` as a turn. */
   turn(delayMicros: number, task: () => void): void {
-    const life = this.#life;
-    const turn = (): void => {
-      if (life !== this.#life) return;
-      if (this.#condition === "paused") this.#held.push(turn);
-      else this.#takeTurn(task);
-    };
-    this.#events.after(delayMicros, turn);
+    this.later(delayMicros, () => this.#takeTurn(task));
   }
 
   #takeTurn(task: () => void): void {
