@@ -2,13 +2,15 @@
  * Each agent issues a certificate from its own state, however stale, and the real verifier checks it. Then we seal forged records
  * with the agent's key, which the verifier must reject. None of this draws a random number, so it changes no run.
  */
-import type {
-  StatementContent,
-  JsonObject,
-  SignedEnvelope,
-  SigningKey,
-  Subject,
+import {
+  sign,
+  type StatementContent,
+  type JsonObject,
+  type SignedEnvelope,
+  type SigningKey,
+  type Subject,
 } from "../../attestation/dsse.ts";
+import { statementContent } from "../../attestation/verdict.ts";
 import { toBase64Url } from "../../core/byte-text.ts";
 import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
 import { encodeText } from "../../core/text.ts";
@@ -31,6 +33,17 @@ const verify = verifierWith(simulatedVerifier);
 export function keyOf(name: string): SigningKey {
   const publicKey = cheapHash([encodeText(name)]);
   return { publicKey, sign: (message) => cheapHash([publicKey, message]) };
+}
+
+/** A forgery has the key of another `signer`, or another `subject`. */
+export function statement(
+  by: string,
+  verdict: "affirm" | "deny",
+  number: number,
+  signer: string = by,
+  subject: Subject = about.subject,
+): SignedEnvelope {
+  return sign(statementContent({ ...about, subject, verdict, evidence: [] }, by, number), keyOf(signer));
 }
 
 /** The agent's local verdict, from a verified certificate if possible. `forgeries`: lists of statements that must not verify. */

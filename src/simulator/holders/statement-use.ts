@@ -2,13 +2,13 @@
  * Processes affirm, deny and revoke, and ask for verdicts. Any of them sends its earlier statements again, and ends at any step. The first
  * is a liar: it signs two statements with one number, signs in another's name, and sends statements that are cut off.
  */
-import { type JsonObject, sign, type SignedEnvelope } from "../../attestation/dsse.ts";
-import { idOf, type Stand, statementContent } from "../../attestation/verdict.ts";
+import type { JsonObject, SignedEnvelope } from "../../attestation/dsse.ts";
+import { idOf, type Stand } from "../../attestation/verdict.ts";
 import type { AttestAnswer, Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import { simulatedVerifier } from "../byzantine/simulated-keys.ts";
 import { Violation } from "../violation.ts";
-import { about, keyOf, verdictOf } from "./certificates.ts";
+import { about, statement, verdictOf } from "./certificates.ts";
 import type { HolderProcess, Coroutine } from "./holder-process.ts";
 
 interface SentStatement {
@@ -49,7 +49,7 @@ export class Statements {
   }
 
   sign(by: string, verdict: SentStatement["verdict"], number: number = ++this.#number): SentStatement {
-    const signed = sign(statementContent({ ...about, verdict, evidence: [] }, by, number), keyOf(by));
+    const signed = statement(by, verdict, number);
     const id = idOf(simulatedVerifier, signed);
     const sent = this.of(by).get(id) ?? { signed, number, verdict };
     this.of(by).set(id, sent);
@@ -69,14 +69,12 @@ export class Statements {
   /** Each forgery would meet the policy if the verifier skipped one check. */
   #forgeries(): (readonly SignedEnvelope[])[][] {
     const [liar = "", victim = "", third = liar] = this.names;
-    const said = (by: string, number: number, key = by, subject = about.subject) =>
-      sign(statementContent({ ...about, subject, verdict: "affirm", evidence: [] }, by, number), keyOf(key));
-    const own = [said(liar, 1)];
+    const own = [statement(liar, "affirm", 1)];
     return [
       [own, own],
-      [own, [said(victim, 1, liar)]],
-      [own, [said(victim, 1, victim, { name: "another", sha256: "1".repeat(64) })]],
-      [own, [said(victim, 1)], [said(third, 2), said(third, 1)]],
+      [own, [statement(victim, "affirm", 1, liar)]],
+      [own, [statement(victim, "affirm", 1, victim, { name: "another", sha256: "1".repeat(64) })]],
+      [own, [statement(victim, "affirm", 1)], [statement(third, "affirm", 2), statement(third, "affirm", 1)]],
     ];
   }
 
@@ -127,10 +125,7 @@ export function* attest(process: HolderProcess, statements: Statements): Corouti
     if (process.chance(0.5))
       yield* send(process, statements.sign(name, own.verdict === "deny" ? "affirm" : "deny", own.number));
     const { key, envelope } = own.signed;
-    const forged = sign(
-      statementContent({ ...about, verdict: "deny", evidence: [] }, victim, 2 ** 40),
-      keyOf(`${name} as ${victim}`),
-    );
+    const forged = statement(victim, "deny", 2 ** 40, `${name} as ${victim}`);
     const cut = { key, envelope: { ...envelope, payload: envelope.payload.slice(0, -8) } };
     const signed = process.chance(0.5) ? forged : cut;
     if (yield* process.isAccepted("statements", "attest", { name: about.says, signed }))

@@ -1,6 +1,4 @@
 /** One client per agent, without failover: for stories that show both sides of a partition. */
-import { sign } from "../../attestation/dsse.ts";
-import { statementContent } from "../../attestation/verdict.ts";
 import { decodeJson, type Json } from "../../core/json.ts";
 import { decodeText } from "../../core/text.ts";
 import { callBytes } from "../../state/calls.ts";
@@ -9,7 +7,7 @@ import type { MotionState } from "../../state/motions.ts";
 import type { Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import type { SimulatedClient } from "../clients/client.ts";
-import { about, keyOf } from "../holders/certificates.ts";
+import { about, statement } from "../holders/certificates.ts";
 import { majorityMotion } from "../holders/vote-use.ts";
 import type { Stage } from "../stage.ts";
 import { type HeldValue, ShownValues } from "./story-run.ts";
@@ -66,10 +64,7 @@ export class LocalClients {
       const { needed = atLeast } = reply<Explanation>(each, "statements", question) ?? {};
       return { value: needed === 0 ? "certified" : `${atLeast - needed} of ${atLeast}`, index: each.applied };
     });
-    const signed = sign(
-      statementContent({ ...about, verdict, evidence: [] }, by, ++this.#statements),
-      keyOf(by),
-    );
+    const signed = statement(by, verdict, ++this.#statements);
     this.#call(agent, "statements", "attest", { name: about.says, signed }, told);
   }
 
