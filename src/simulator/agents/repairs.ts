@@ -6,6 +6,7 @@ import { present } from "../../core/assert.ts";
 import { allMembers, isAtRest, type MemberStep } from "../../core/members.ts";
 import type { LogEnd } from "../../log/messages.ts";
 import type { SimulatedAgent } from "./agent.ts";
+import { leadersOf } from "../faults/fault-schedule.ts";
 import type { Stage } from "../stage.ts";
 
 /** Mean time between two attempts. */
@@ -55,7 +56,7 @@ export class Repairs {
    * progress in between, the configuration is committed.
    */
   #ask(agent: SimulatedAgent, repair: Repair): void {
-    const leaders = this.#stage.agents.filter((each) => each.condition === "running" && each.leads());
+    const leaders = leadersOf(this.#stage.agents);
     if (leaders.length === 0) return;
     const leader = this.#stage.faultSchedule.prng.pick(leaders);
     const { kind } = repair;

@@ -116,7 +116,14 @@ export class FaultSchedule {
 
 /** The running leader with the highest term. */
 export function leaderOf(agents: readonly SimulatedAgent[]): SimulatedAgent | undefined {
-  const termOf = ({ core }: SimulatedAgent): number => core?.term ?? 0;
-  const leading = agents.filter((agent) => agent.condition === "running" && agent.leads());
-  return leading.toSorted((a, b) => termOf(b) - termOf(a))[0];
+  return leadersOf(agents).toSorted((a, b) => termOf(b) - termOf(a))[0];
+}
+
+/** The running leaders of all terms. */
+export function leadersOf(agents: readonly SimulatedAgent[]): readonly SimulatedAgent[] {
+  return agents.filter((agent) => agent.condition === "running" && agent.leads());
+}
+
+export function termOf({ core }: SimulatedAgent): number {
+  return core?.term ?? 0;
 }

@@ -6,6 +6,7 @@ import { present } from "../../core/assert.ts";
 import { never, type AgentId, type LogIndex } from "../../core/ids.ts";
 import { jointCommittedIndex } from "../../core/quorum.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
+import { leadersOf, termOf } from "../faults/fault-schedule.ts";
 import type { Stage } from "../stage.ts";
 import { Violation } from "../violation.ts";
 
@@ -23,7 +24,7 @@ export class LeaseWatch {
 
   check(): void {
     if (!this.#hasLeases) return;
-    const leaders = this.#stage.agents.filter((agent) => agent.condition === "running" && agent.leads());
+    const leaders = leadersOf(this.#stage.agents);
     const newest = Math.max(...leaders.map(termOf));
     for (const leader of leaders) {
       if (!holdsLease(leader, 0)) continue;
@@ -65,10 +66,6 @@ export class LeaseWatch {
     const { core, clock } = voter;
     return core.deadline <= clock.monotonic() ? never : clock.delayUntil(core.pledgedUntil);
   }
-}
-
-function termOf({ core }: SimulatedAgent): number {
-  return core?.term ?? 0;
 }
 
 function holdsLease({ clock, core }: SimulatedAgent, afterMicros: number): boolean {
