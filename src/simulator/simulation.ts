@@ -98,8 +98,6 @@ export interface SimulationExtras {
   readonly stepsMax?: number | undefined;
 }
 
-type Phase = "faults" | "converging" | "over";
-
 export class Simulation {
   readonly #stage: Stage;
   readonly #agents: SimulatedAgent[] = [];
@@ -115,7 +113,7 @@ export class Simulation {
   readonly #hash = new RunningHash();
   readonly #scenario: Scenario | undefined;
   readonly #stepsMax: number;
-  #phase: Phase = "faults";
+  #isOver = false;
   #idleUntil = 0;
   #healthy: readonly SimulatedAgent[] = [];
   #failure: Failure | undefined;
@@ -189,7 +187,7 @@ export class Simulation {
   }
 
   get over(): boolean {
-    return this.#phase === "over";
+    return this.#isOver;
   }
 
   get simulatedSeconds(): number {
@@ -291,7 +289,6 @@ export class Simulation {
 
   #converge(): void {
     const { options, events, trace } = this.#stage;
-    this.#phase = "converging";
     this.#healthy = this.#faults.end();
     this.#idleUntil = 0;
     trace?.write("faultsEnd", undefined, { well: this.#healthy.map((agent) => agent.name) });
@@ -350,7 +347,7 @@ export class Simulation {
   }
 
   #end(): void {
-    if (this.#phase === "over") return;
+    if (this.#isOver) return;
     if (this.#failure === undefined) {
       const [violation] = this.#histories.flatMap((calls) => calls.violation() ?? []);
       if (violation !== undefined) {
@@ -358,7 +355,7 @@ export class Simulation {
         return;
       }
     }
-    this.#phase = "over";
+    this.#isOver = true;
     const { trace } = this.#stage;
     trace?.end(this.#hash.digest(), this.#failure);
   }
