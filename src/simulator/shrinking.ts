@@ -142,18 +142,17 @@ function isSameFailure(failure: Failure | undefined, wanted: Failure): boolean {
 function* fewest<Item>(
   items: readonly Item[],
   stillFails: (kept: readonly Item[]) => Steps<boolean>,
-): Steps<readonly Item[]> {
-  if (items.length === 0 || (yield* stillFails([]))) return [];
+): Steps<void> {
+  if (items.length === 0 || (yield* stillFails([]))) return;
   let kept = items;
   let size = Math.ceil(kept.length / 2);
   for (let at = 0; kept.length > 1;) {
     const rest = [...kept.slice(0, at), ...kept.slice(at + size)];
-    if (rest.length < kept.length && rest.length > 0 && (yield* stillFails(rest))) kept = rest;
+    if (rest.length > 0 && (yield* stillFails(rest))) kept = rest;
     else at += size;
     if (at < kept.length) continue;
     if (size === 1) break;
     size = Math.ceil(size / 2);
     at = 0;
   }
-  return kept;
 }
