@@ -403,18 +403,16 @@ export class ClusterChecker {
     this.#leaders.set(core.term, agent);
     this.#checkVotes(agent, core);
     this.#checkAdoptedLog(agent, core);
-    for (let at = this.#commits.length - 1; at >= 0; at--) {
-      const commit = this.#commits[at] as { term: number; index: number };
-      if (commit.term >= core.term) continue;
-      const expected = this.#committed[commit.index];
-      if (core.termAt(commit.index as LogIndex) === expected) return;
-      // The entry is in the snapshot, which covers only committed entries.
-      if (commit.index <= this.#mirror(agent).pushed.base) return;
-      throw new Violation(
-        "leaderCompleteness",
-        `${this.#name(agent)} leads in term ${core.term} without entry ${commit.index} of term ${expected}, committed in term ${commit.term}`,
-      );
-    }
+    const commit = this.#commits.findLast(({ term }) => term < core.term);
+    if (commit === undefined) return;
+    const expected = this.#committed[commit.index];
+    if (core.termAt(commit.index as LogIndex) === expected) return;
+    // The entry is in the snapshot, which covers only committed entries.
+    if (commit.index <= this.#mirror(agent).pushed.base) return;
+    throw new Violation(
+      "leaderCompleteness",
+      `${this.#name(agent)} leads in term ${core.term} without entry ${commit.index} of term ${expected}, committed in term ${commit.term}`,
+    );
   }
 
   /** A leader that is being removed may still be elected, but its own vote does not count then. */
