@@ -39,7 +39,7 @@ export interface MachineInput {
 
 type CommandInput = MapCommandInput | MachineInput;
 
-type SuccessAnswer = Extract<Answer, { readonly kind: "answered" }>;
+export type SuccessAnswer = Extract<Answer, { readonly kind: "answered" }>;
 
 /** A command to propose. */
 interface Request {

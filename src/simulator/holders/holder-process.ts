@@ -11,7 +11,7 @@ import { decodeMapChange, encodeMapFilter } from "../../state/map-record.ts";
 import { AgentClock } from "../agents/agent-clock.ts";
 import { happens } from "../faults/recurring.ts";
 import type { TimeFaultOptions } from "../options.ts";
-import type { SimulatedClient } from "../clients/client.ts";
+import type { SimulatedClient, SuccessAnswer } from "../clients/client.ts";
 import type { Stage } from "../stage.ts";
 import type { ObservedGrant, LeaseLedger } from "./lease-ledger.ts";
 
@@ -117,28 +117,26 @@ export class HolderProcess {
   }
 
   /** Calls a state machine. The client repeats the call until it is answered. */
-  *ask<Answer>(machine: string, call: string, argument: Json): Coroutine<AnswerAtIndex<Answer>> {
-    const answered = yield (resume) => {
-      const heard = this.#ofThisLife(resume);
-      this.client.run({
-        input: { kind: "machine", machine, command: callBytes(call, argument) },
-        settled: (settled) => {
-          const { bytes, index } = present(settled, "holders only make valid calls");
-          heard([decodeResult(bytes), index]);
-        },
-      });
-    };
-    return answered as AnswerAtIndex<Answer>;
+  ask<Answer>(machine: string, call: string, argument: Json): Coroutine<AnswerAtIndex<Answer>> {
+    return this.send(machine, call, argument, (answer) => {
+      const { bytes, index } = present(answer, "holders only make valid calls");
+      return [decodeResult(bytes) as Answer, index];
+    });
   }
 
-  /** Sends a command that the machine should reject. */
-  *isAccepted(machine: string, call: string, argument: Json): Coroutine<boolean> {
-    const isAccepted = yield (resume) => {
+  /** `read` gets the answer, or undefined for a rejection. */
+  *send<Result>(
+    machine: string,
+    call: string,
+    argument: Json,
+    read: (answer: SuccessAnswer | undefined) => Result,
+  ): Coroutine<Result> {
+    const result = yield (resume) => {
       const heard = this.#ofThisLife(resume);
       const input = { kind: "machine", machine, command: callBytes(call, argument) } as const;
-      this.client.run({ input, settled: (settled) => heard(settled !== undefined) });
+      this.client.run({ input, settled: (answer) => heard(read(answer)) });
     };
-    return isAccepted as boolean;
+    return result as Result;
   }
 
   /** Waits for this long, or until `listen` passes on a message. Returns the message. */

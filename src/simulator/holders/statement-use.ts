@@ -128,7 +128,8 @@ export function* attest(process: HolderProcess, statements: Statements): Corouti
     const forged = statement(victim, "deny", 2 ** 40, `${name} as ${victim}`);
     const cut = { key, envelope: { ...envelope, payload: envelope.payload.slice(0, -8) } };
     const signed = process.chance(0.5) ? forged : cut;
-    if (yield* process.isAccepted("statements", "attest", { name: about.says, signed }))
+    const isAccepted = yield* process.send("statements", "attest", { name: about.says, signed }, Boolean);
+    if (isAccepted)
       throw new Violation("oneVerdict", `the group takes a statement of ${name} that is forged or cut off`);
   }
   if (process.chance(0.3)) {
