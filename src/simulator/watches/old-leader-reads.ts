@@ -5,6 +5,7 @@
 import { encodeQuestion } from "../../state/envelope.ts";
 import { mapQuestions } from "../../state/map-questions.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
+import { termOf } from "../faults/fault-schedule.ts";
 import type { Stage } from "../stage.ts";
 
 /** Reads per election timeout. */
@@ -25,11 +26,7 @@ export class OldLeaderReads {
     const { decidingTerm } = this.#stage.checker;
     if (decidingTerm === this.#term) return;
     this.#term = decidingTerm;
-    for (const agent of this.#earlierLeaders(decidingTerm)) this.#ask(agent, asksMax);
-  }
-
-  #earlierLeaders(term: number): readonly SimulatedAgent[] {
-    return this.#stage.agents.filter((agent) => agent.leads() && (agent.core?.term ?? term) < term);
+    for (const agent of this.#stage.agents) if (termOf(agent) < decidingTerm) this.#ask(agent, asksMax);
   }
 
   #ask(agent: SimulatedAgent, asks: number): void {
