@@ -1,6 +1,6 @@
 /**
  * A second group on the same agents, with the same event loops, journals and links as the group under test. It finds interference between
- * groups. We only check its outcome: equal states, no lost durable records, and progress in the end.
+ * groups. We only check its outcome: equal states, no lost durable records, and a leader in the end.
  */
 import { equalBytes } from "../../core/bytes.ts";
 import { encodeCommand } from "../../core/entry.ts";
