@@ -1,5 +1,6 @@
 /** One round: a new cluster with clients, the faults of its seed, and then a phase without faults. In the end all clients must be served, all agents must agree, and the clients' history must be linearizable. */
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { remotePlace } from "../../src/client/diagnosis/agent-place.ts";
 import { queryAgent } from "../../src/client/diagnosis/query-agents.ts";
 import { Prng } from "../../src/core/prng.ts";
@@ -182,15 +183,13 @@ class Round {
   async #agree(sinceMs: number): Promise<void> {
     const { keys } = this.#agents;
     const credentials = keys === undefined ? undefined : new Credentials(keys);
-    let states: readonly string[] = [];
-    while (this.#record.nowMs - sinceMs < recoveryMsMax) {
+    let states: readonly string[];
+    do {
       states = await Promise.all(this.#agents.all.map(async (agent) => stateOf(agent, credentials)));
       const haveTold = this.#observers.every((observer) => observer.isUpToDate());
       if (new Set(states).size === 1 && haveTold) return;
-      await new Promise((resolve) => {
-        setTimeout(resolve, checkIntervalMs);
-      });
-    }
+      await sleep(checkIntervalMs);
+    } while (this.#record.nowMs - sinceMs < recoveryMsMax);
     const silent = this.#observers.filter((observer) => !observer.isUpToDate()).map(({ agent }) => agent);
     this.#fail(
       `the agents do not agree ${recoveryMsMax} ms after the last fault: ${states.join(", ")}` +
