@@ -10,6 +10,7 @@ import { mutants } from "../../tools/planted/bugs.mjs";
 import { changedSource, swarmProgram } from "../../tools/planted/planting.mjs";
 import { playSeeds } from "../../tools/planted/swarm.mjs";
 import { plantedRows, trackRecord } from "../../tools/planted/track-record.mjs";
+import { plantedBugs } from "../soak/planted.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const seedsMax = 100;
@@ -59,7 +60,7 @@ describe("planted bugs", () => {
   );
 
   it("have a place in the code, and a name of their own", () => {
-    for (const mutant of mutants)
+    for (const mutant of [...mutants, ...Object.values(plantedBugs)])
       expect(changedSource(mutant), `${mutant.bug}, in ${mutant.file}`).toBeDefined();
     expect(new Set(mutants.map(({ bug }) => bug)).size).toBe(mutants.length);
   });

@@ -10,11 +10,11 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   followerReads: {
     bug: "a follower answers reads from what it has",
     file: "src/log/reads.ts",
-    text: `  if (role.kind === "follower") return { kind: "ticket", ticket: queueAtFollower(state, role, now, out) };`,
+    text: `  if (role.kind === "follower") return { kind: "ticket", ticket: queueAtFollower(state, role) };`,
     becomes: `  if (role.kind === "follower") {
-    const ticket = newTicket(state);
-    state.confirmedReads.push({ ticket, index: state.applied });
-    releaseReads(state, out);
+    const ticket = state.newTicket();
+    state.confirmedReads.push({ ticket, index: state.delivery.applied });
+    releaseReads(state);
     return { kind: "ticket", ticket };
   }`,
   },
