@@ -372,7 +372,7 @@ export class AgentRuntime {
 
   /** Hands over leadership before shutting down. */
   async #leave(): Promise<void> {
-    this.#reconfiguration.close();
+    this.#reconfiguration.stopRepairs();
     this.#checked.folder.watch(() => {});
     this.#peers.stopAsking();
     await Promise.all([this.#hosting.handOver(), this.#gossip?.leave()]);

@@ -28,6 +28,9 @@ export class Reconfiguration {
   readonly #seeds: readonly string[];
   readonly #file: RepairsFile;
   readonly #repairs = new Set<Repair>();
+  /** One for each forwarded order that has no answer yet. */
+  readonly #pools = new Set<ClientPool>();
+  readonly #end = new AbortController();
   /** Where others reach this agent. Empty before `start`. */
   #address = "";
 
@@ -48,18 +51,22 @@ export class Reconfiguration {
         const agents = [{ id: asker.self, address: this.#address }, ...peers.network.peers];
         return new Map(agents.map(({ id, address }) => [id, address as Address]));
       },
-      askForKeys: async (agents) => askForKeys(asker, agents),
+      askForKeys: async (agents) => askForKeys(asker, agents, this.#end.signal),
       isWithinReach: (address) => peers.canDial(address),
       forward: (group, leader, order, done) => {
         const at = peers.network.addressOf(leader);
-        if (at === undefined) return done({ kind: "lost" });
+        if (at === undefined || this.#end.signal.aborted) return done({ kind: "lost" });
         const pool = new ClientPool({
           ...asker,
           agents: [at],
           name: clientNameOf(asker.self),
           connectTimeoutMs: forwardMsMax,
         });
-        orderAt(pool, group, order, done);
+        this.#pools.add(pool);
+        orderAt(pool, group, order, (result) => {
+          this.#pools.delete(pool);
+          done(result);
+        });
       },
       members: (addresses) => peers.learn("decided", addresses),
       decided: (group, index, members) => peers.keys.decided(group, index, members),
@@ -94,7 +101,13 @@ export class Reconfiguration {
     return true;
   }
 
-  close(): void {
+  stopRepairs(): void {
     for (const repair of this.#repairs) repair.close();
+  }
+
+  close(): void {
+    this.stopRepairs();
+    this.#end.abort();
+    for (const pool of this.#pools) pool.close();
   }
 }

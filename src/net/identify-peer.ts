@@ -2,6 +2,7 @@
 import type { QuorateError } from "../core/errors.ts";
 import type { Address, AgentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import { endsWithin } from "../platform/ends-within.ts";
 import { dialAddress, type HostPort } from "../platform/address.ts";
 import { noSource } from "./connection.ts";
 import { dial } from "./dial.ts";
@@ -43,14 +44,16 @@ export async function identifyPeer(
   });
 }
 
-/** The public keys of the agents that answer at these addresses. */
+/** The public keys of the agents that answer at these addresses before `signal` aborts. */
 export async function askForKeys(
   asker: Asker,
   agents: ReadonlyMap<AgentId, Address>,
+  signal?: AbortSignal,
 ): Promise<ReadonlyMap<AgentId, Uint8Array>> {
   const keys = new Map<AgentId, Uint8Array>();
   const ask = async ([id, address]: readonly [AgentId, Address]): Promise<void> => {
-    const told = await identifyPeer(asker, dialAddress(address, `address of ${id}`), id);
+    const until = signal && endsWithin(signal, limits.handshakeMsMax);
+    const told = await identifyPeer(asker, dialAddress(address, `address of ${id}`), id, until);
     if ("key" in told) keys.set(id, told.key);
   };
   await Promise.all([...agents].map(ask));
