@@ -41,14 +41,21 @@ export function ifAllowed<Kind extends GuardedRequest>(
   deny: (why: string) => void,
 ): Cancel | undefined {
   if (whyRequestDenied(hub.access, client, kind, question) === undefined) return begin();
+  // The right may have been granted a moment ago, through another agent.
+  return afterCatchUp(hub, () => {
+    const why = whyRequestDenied(hub.access, client, kind, question);
+    if (why === undefined) return begin();
+    deny(why);
+    return undefined;
+  });
+}
+
+/** Like `hub.catchUp`, but returns a function that cancels the wait, or what `begin` has started. */
+export function afterCatchUp(hub: GroupHub, begin: (isCurrent: boolean) => Cancel | undefined): Cancel {
   let isCancelled = false;
   let cancel: Cancel | undefined;
-  // The right may have been granted a moment ago, through another agent.
-  hub.catchUp(() => {
-    if (isCancelled) return;
-    const why = whyRequestDenied(hub.access, client, kind, question);
-    if (why === undefined) cancel = begin();
-    else deny(why);
+  hub.catchUp((isCurrent) => {
+    if (!isCancelled) cancel = begin(isCurrent);
   });
   return () => {
     isCancelled = true;

@@ -6,6 +6,8 @@ import type { GroupName } from "../core/ids.ts";
 import type { HostedGroup } from "../driver/hosted.ts";
 import { systemClock } from "../platform/clock.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
+import { clientIds } from "../state/access.ts";
+import { ReplicatedState } from "../state/replicated.ts";
 import { GroupHub } from "./group-hub.ts";
 import { LocalGateway } from "./local-gateway.ts";
 
@@ -68,4 +70,20 @@ test("a gateway that was closed before does not move", async () => {
   gateway.moveTo(hub);
   await turn();
   expect(told).toEqual(["closed"]);
+});
+
+test.each([
+  ["waits", 1],
+  ["cancels", 0],
+  ["closes", 0],
+])("a caller that %s while its role is checked gives %i orders", async (action, count) => {
+  const { group, hub } = starting();
+  hub.attach(group, new ReplicatedState({}).access);
+  const gateway = new LocalGateway(hub, scheduler, clientIds.local);
+  const cancel = gateway.order({ kind: "transfer", to: undefined }, () => {});
+  if (action === "cancels") cancel();
+  if (action === "closes") gateway.close();
+  await turn();
+  group.queries[0]!.done({ kind: "reply", bytes: new Uint8Array() });
+  expect(group.orders).toHaveLength(count);
 });

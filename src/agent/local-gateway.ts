@@ -18,7 +18,7 @@ import {
 } from "../net/gateway.ts";
 import { AskingGateway, type Results } from "../net/asking-gateway.ts";
 import type { HubRequest, Questions } from "../net/requests.ts";
-import { answers, ifAllowed, type RequestHandler } from "./answers.ts";
+import { afterCatchUp, answers, ifAllowed, type RequestHandler } from "./answers.ts";
 import type { GroupHub } from "./group-hub.ts";
 import type { Subscriber } from "./subscribers.ts";
 import { type ClientId, clientIds } from "../state/access.ts";
@@ -85,11 +85,12 @@ export class LocalGateway extends AskingGateway implements Subscriber {
       };
       if (this.client === clientIds.agent) return begin();
       // The leader sees the order as this agent's own, so we must check it against current roles.
-      this.#hub.catchUp((isCurrent) => {
-        if (isCurrent) ifAllowed(this.#hub, this.client, "order", order, begin, (why) => settle(denial(why)));
-        else settle({ kind: "notLeader" });
+      return afterCatchUp(this.#hub, (isCurrent) => {
+        if (isCurrent)
+          return ifAllowed(this.#hub, this.client, "order", order, begin, (why) => settle(denial(why)));
+        settle({ kind: "notLeader" });
+        return undefined;
       });
-      return undefined;
     });
   }
 
