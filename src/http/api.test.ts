@@ -211,6 +211,11 @@ test("a wrong method gets the allowed ones", async () => {
   expect([status, headers.get("allow")]).toEqual([405, "GET, PUT, DELETE"]);
 });
 
+test("a method is allowed once, even if several routes match the path", async () => {
+  const { headers } = await fetch(`${agent.url}/v1/gates/pay/receipt`, { method: "PATCH" });
+  expect(headers.get("allow")).toBe("GET, DELETE");
+});
+
 test.each(["constructor", "prototype", "__proto__"])(
   "a transaction compares and writes the key %s",
   async (key) => {

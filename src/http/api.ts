@@ -261,7 +261,8 @@ function find(
     row.names.forEach((name, at) => (path[name] = isEncoded ? decoded(found[at + 1]!) : found[at + 1]!));
     return { row, path };
   }
-  const others = table.filter(({ pattern }) => pattern.test(pathname)).map(({ route }) => route.method);
+  const matching = table.filter(({ pattern }) => pattern.test(pathname));
+  const others = [...new Set(matching.map(({ route }) => route.method))];
   if (others.length === 0)
     throw new HttpError("NOT_FOUND", `There is no ${given}.`, "/v1/openapi.json describes all paths.");
   response.setHeader("allow", others.join(", "));
