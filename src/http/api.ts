@@ -10,7 +10,14 @@ import { notDone } from "../core/errors.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { compactedError } from "../faces/stream.ts";
 import { checkNoBody, parseBody, readBody } from "./body.ts";
-import { type CallerGroup, type Callers, checkMember, checkState, type SharedKindName } from "./callers.ts";
+import {
+  type CallerGroup,
+  type Callers,
+  checkMember,
+  PinnedGroups,
+  checkState,
+  type SharedKindName,
+} from "./callers.ts";
 import { ProgressSender, sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { common } from "./query.ts";
@@ -49,6 +56,7 @@ export async function answer(
   response: ServerResponse,
   { agent, callers, client, gone }: Caller,
 ): Promise<void> {
+  const pinned = new PinnedGroups();
   let used: CallerGroup | undefined;
   try {
     const { method = "GET", headers } = request;
@@ -82,13 +90,13 @@ export async function answer(
       within: (ms: number) => endsWithin(untilAnswered(response, gone), ms),
       group: () => {
         if (used !== undefined) return used;
-        used = callers.group(group, client, proposer);
-        used.requests += 1;
+        used = pinned.add(callers.group(group, client, proposer));
         if (route.state !== undefined) checkState(used.hub, route.state);
         return used;
       },
-      groupAs: (name: string) => callers.group(group, client, nameOf(name, proofOf(client)?.name)),
-      groupOfAgent: () => callers.group(group, clientIds.agent, agent.id),
+      groupAs: (name: string) =>
+        pinned.add(callers.group(group, client, nameOf(name, proofOf(client)?.name))),
+      groupOfAgent: () => pinned.add(callers.group(group, clientIds.agent, agent.id)),
       shared: (kind: SharedKindName, state?: string) => callers.shared(group, kind, state),
     } as unknown as Request;
     if (isStream) {
@@ -105,7 +113,7 @@ export async function answer(
   } catch (error) {
     if (!gone.aborted) refuse(response, error);
   } finally {
-    if (used !== undefined) used.requests -= 1;
+    pinned.release();
   }
 }
 

@@ -66,6 +66,25 @@ export function checkState(hub: GroupHub, kind: StockKind): void {
   );
 }
 
+/** The handles that one request uses. The cache evicts none of them before `release`. */
+export class PinnedGroups {
+  readonly #groups: CallerGroup[] = [];
+  #isReleased = false;
+
+  add(group: CallerGroup): CallerGroup {
+    // Work that outlives its request would pin the handle for ever.
+    if (this.#isReleased) return group;
+    this.#groups.push(group);
+    group.requests += 1;
+    return group;
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    for (const group of this.#groups) group.requests -= 1;
+  }
+}
+
 export class Callers {
   readonly #agent: AgentRuntime;
   /** Least recently used first. */
