@@ -29,7 +29,7 @@ export class Relay {
     this.#server.on("error", () => {});
     const { address: host, port } = this.#server.address() as AddressInfo;
     try {
-      // The name of this machine may stand for an address that others reach.
+      // Check the bound address too: a host name may resolve to one beyond loopback.
       requireReach({ host, port }, credentials, "listen address");
     } catch (error) {
       await this.close();

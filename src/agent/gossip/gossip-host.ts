@@ -31,7 +31,7 @@ const checkIntervalMicros = 10_000;
 const stillMicros = 250_000;
 /** After that it takes this long to read what has come meanwhile. */
 const catchUpMicros = 10_000;
-/** And so many turns, however slow: one reads a connection's requests, one its end, and one reports that. */
+/** We also wait this many turns of the event loop: one reads a connection's requests, one its end, and one reports that. */
 const catchUpTurns = 3;
 /** An agent with peers wakes at least this often, so that it notices a standstill that made a client move to one. */
 const sleepMicrosMax = 1_000_000;

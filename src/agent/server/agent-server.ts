@@ -135,7 +135,7 @@ export class AgentServer {
       "Stop what listens there, or give this agent another port.",
     );
     const found = server.address() as AddressInfo;
-    // The name of this machine may stand for an address that others reach.
+    // Check the bound address too: a host name may resolve to one beyond loopback.
     requireReach({ host: found.address, port: found.port }, this.#options.credentials, "listen address");
     return formatAddress({ host, port: found.port });
   }
