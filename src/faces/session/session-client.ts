@@ -230,13 +230,7 @@ export class SessionClient implements CommandOwner {
     this.#retransmitter.close();
     this.#pool.leave(this.#flushNow, this.#clock);
     if (this.#lender !== undefined && this.#passTo(this.#lender)) this.#lender.#offer();
-    const waiting = [...this.#window.from(0), ...this.#queue.clear(), ...this.#retried.clear()];
-    for (const pending of waiting) {
-      this.#budget.release(pending, this.#clock);
-      if (pending.settled) continue;
-      const { outcome } = pending;
-      this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
-    }
+    this.#rejectAll([...this.#window.from(0), ...this.#queue.clear(), ...this.#retried.clear()], error);
     if (this.#session !== 0 && this.#window.isEmpty && this.#handOver !== "never") {
       const { next } = this.#window;
       const header = { kind: "closeSession", session: this.#session, sequence: next, unsettled: 1 } as const;
@@ -363,6 +357,14 @@ export class SessionClient implements CommandOwner {
     pending.reject(error);
   }
 
+  #rejectAll(all: readonly PendingCommand[], error: QuorateError): void {
+    for (const pending of all) {
+      this.#budget.release(pending, this.#clock);
+      const { outcome, settled } = pending;
+      if (!settled) this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
+    }
+  }
+
   // ── new commands ──
 
   #accept<Content>(command: Command<unknown, Content>, content: Content, call: CheckedCall): PendingCommand {
@@ -375,7 +377,8 @@ export class SessionClient implements CommandOwner {
     if (signal?.aborted === true) throw abortedError(outcome, askedFor);
     const nowMs = this.#clock.nowMs();
     const earlier = parseRequestId(chosenId);
-    const requestId = chosenId === "" && this.#isQuiet(nowMs) ? this.#newRequestId() : chosenId;
+    const isQuiet = this.#session !== 0 && nowMs - this.#heardMs > quietMs;
+    const requestId = chosenId === "" && isQuiet ? this.#newRequestId() : chosenId;
     const entry = this.#encoder.encode(command, content, earlier === undefined ? requestId : "");
     if (entry.length > limits.entryBytesMax) throw tooLargeError(entry.length);
     if (this.#queue.count >= this.#queuedMax && call.overtakes !== true)
@@ -404,10 +407,6 @@ export class SessionClient implements CommandOwner {
 
   #newWindow(): SessionWindow<PendingCommand> {
     return new SessionWindow(this.#unsettledMax, unsettledBytesMax, ({ byteLength }) => byteLength);
-  }
-
-  #isQuiet(nowMs: number): boolean {
-    return this.#session !== 0 && nowMs - this.#heardMs > quietMs;
   }
 
   #retry(pending: PendingCommand, session: number, sequence: number): void {
@@ -555,11 +554,7 @@ export class SessionClient implements CommandOwner {
     this.#pool.leave(this.#flushNow, this.#clock);
     if (answer.kind === "rejected") {
       // This client's role allows no session.
-      const error = rejectedError(answer.message);
-      for (const pending of this.#queue.clear()) {
-        const { outcome } = pending;
-        this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
-      }
+      this.#rejectAll(this.#queue.clear(), rejectedError(answer.message));
       this.#nonce = 0;
     }
     if (answer.kind !== "answered" || answer.bytes.length !== 8) return;
