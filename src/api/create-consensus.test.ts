@@ -238,6 +238,17 @@ describe("appendEntries: all or none", () => {
     expect(values).toEqual(["first", "once", "end"]);
   });
 
+  test("a retry gets the first answer, although the agent no longer leads", async () => {
+    const former = await leaderOf(abc());
+    const call = { requestId: "once" };
+    await former.appendEntries(["x"], call);
+    await former.transferLeadership();
+    expect(await former.appendEntries(["x"], call)).toBe(true);
+    await expect(former.appendEntries(["y"], call)).rejects.toMatchObject({ code: "REJECTED" });
+    expect(await former.appendEntries(["y"], { requestId: "new" })).toBe(false);
+    expect(await former.learnDecision("new")).toBeUndefined();
+  });
+
   test("with an empty list, it resolves to whether this agent leads", async () => {
     const leader = await leaderOf(abc());
     expect(await leader.appendEntries([])).toBe(true);

@@ -12,7 +12,7 @@ import {
 } from "../state/index.ts";
 import type { ProgressState } from "../core/decision.ts";
 import type { CampaignResult, Cancel } from "../net/gateway.ts";
-import { rejection } from "./call.ts";
+import { asUnknownOutcome, errorForCall, rejection } from "./call.ts";
 import { decidedEntries, type DecidedEntry } from "./decided-entries.ts";
 import { LogDecision, type Decision } from "./decision.ts";
 import type { GroupClient } from "./group-client.ts";
@@ -22,6 +22,7 @@ import {
   checkFrom,
   checkRequestId,
   checkSignal,
+  countdown,
   type Call,
   type CheckedCall,
   type CheckedWait,
@@ -135,18 +136,31 @@ export class LogHandle<S> implements Log<S> {
   async appendEntries<V extends Plain<V>>(entries: readonly V[], call?: Call): Promise<boolean> {
     const checked = this.#named(checkCall(call));
     const bytes = encodeProposal(listOf(entries));
-    if (this.#client.closedBecause === undefined) {
-      const leads = this.#client.gateway.status()?.role === "leader";
-      // A member knows whether it leads. A client lets the leader decide.
-      if (bytes.length === 0 || (!leads && this.#isMember)) return leads;
+    const { clock, closedBecause, gateway, session } = this.#client;
+    const isOpen = closedBecause === undefined;
+    const leads = isOpen && gateway.status()?.role === "leader";
+    if (isOpen && bytes.length === 0) return leads;
+    const rest = countdown(clock, checked);
+    const command = { machine: proposalsMachine, write: writeBytes, decode: () => true };
+    // A member knows whether it leads. A client lets the leader decide.
+    const isFollower = isOpen && this.#isMember && !leads;
+    if (!isFollower && (await session.run({ unlessLeader: { value: false }, ...command }, bytes, checked)))
+      return true;
+    // The agent may have led during an earlier call with this id. Any agent can get that call's answer.
+    return (await this.#isRetry(rest())) && session.run(command, bytes, rest());
+  }
+
+  /** Whether a command with the call's request id was applied, or is on its way from this handle. */
+  async #isRetry(call: CheckedCall): Promise<boolean> {
+    const { session, questions } = this.#client;
+    if (call.isFirst === true) return false;
+    if (session.isSending(call.requestId)) return true;
+    try {
+      return (await learn(questions, call.requestId, call)).kind !== "unknown";
+    } catch (error) {
+      const unknown = asUnknownOutcome(error, "Call again with the same request id.") as QuorateError;
+      throw errorForCall(unknown, "unknown", call.requestId);
     }
-    const command = {
-      machine: proposalsMachine,
-      write: writeBytes,
-      decode: () => true,
-      unlessLeader: { value: false },
-    };
-    return this.#client.session.run(command, bytes, checked);
   }
 
   async changeMembers(members: MemberRoles, options?: MemberOptions): Promise<void> {

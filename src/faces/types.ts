@@ -97,8 +97,8 @@ export interface Log<S = NoState> extends Group<Status> {
   startElection(call?: Call): Promise<boolean>;
   /**
    * Appends all values or none, and only if this agent is the leader. Resolves to true once all are decided, or to
-   * false if the agent does not lead and nothing was appended. If the outcome is unknown it rejects: call again with
-   * the error's request id, which appends nothing twice.
+   * false if the agent does not lead and nothing was appended. If the outcome is unknown it rejects: call again on
+   * this handle with the error's request id. That appends nothing twice, and works even if the agent no longer leads.
    */
   appendEntries<V extends Plain<V>>(entries: readonly V[], call?: Call): Promise<boolean>;
   /**

@@ -108,6 +108,11 @@ export class PendingCommand extends Waiter {
     return !this.outstanding && !this.mayBeAppended;
   }
 
+  /** In the window, it is resent whichever agent leads, unless a filler, which is shorter, has replaced its entry. */
+  get willBeApplied(): boolean {
+    return !this.isForLeaderOnly && this.entry.length === this.byteLength;
+  }
+
   /** What a caller that leaves now can know. */
   get outcome(): ErrorOutcome {
     return this.place !== "retrying" && this.neverAppended && !this.isRepeat ? "notDone" : "unknown";

@@ -145,6 +145,11 @@ export class SessionClient implements CommandOwner {
     }
   }
 
+  /** Whether we resend a command with this request id until it is applied, whichever agent leads. */
+  isSending(requestId: string): boolean {
+    return [...this.#window.from(0)].some((one) => one.requestId === requestId && one.willBeApplied);
+  }
+
   /** Holds back commands that were not sent yet, until `release` was called as often. */
   hold(): void {
     this.#holds += 1;

@@ -1,0 +1,58 @@
+/**
+ * Goal: `appendEntries` resolves to false only if its values will not be decided. Method: a real handle and state in simulated
+ * time, through an agent that does not lead.
+ */
+import { describe, expect, it, vi } from "vitest";
+import { entrySequence, entrySession } from "../core/entry.ts";
+import type { Gateway } from "../net/gateway.ts";
+import { LogHandle } from "./log-face.ts";
+import { SmallWorld } from "./test-world.ts";
+
+async function follower(isMember: boolean) {
+  const small = new SmallWorld({});
+  const { client, connection } = small.join("ann");
+  const log = new LogHandle({ client, name: "small", mechanism: "raft", kinds: {}, isMember });
+  await small.during(50, log.propose("opens the session"));
+  const forward = connection.propose.bind(connection);
+  const propose = vi.spyOn(connection as Gateway, "propose").mockImplementation((commands, options) => {
+    if (options?.onlyAsLeader !== true) return forward(commands);
+    for (const one of commands)
+      connection.refused(entrySession(one, 0), entrySequence(one, 0), { kind: "notLeader" });
+  });
+  return { small, connection, log, propose };
+}
+
+const call = { requestId: "once" };
+
+describe.each([
+  ["a member", true],
+  ["a client", false],
+])("a retry of appendEntries by %s", (_who, isMember) => {
+  it("waits for the first call's command, which the session still sends", async () => {
+    const { small, log, propose } = await follower(isMember);
+    propose.mockImplementationOnce(() => {});
+    const first = small.during(30, log.propose("x", { ...call, timeoutMs: 10 }));
+    await expect(first).rejects.toMatchObject({ outcome: "unknown" });
+    expect(await small.during(800, log.appendEntries(["x"], call))).toBe(true);
+  });
+
+  it("appends nothing if the first call was not done, and a filler has its sequence", async () => {
+    const { small, connection, log } = await follower(isMember);
+    connection.loseLeader();
+    const first = log.propose("x", { ...call, timeoutMs: 10 }).catch(() => {});
+    const later = log.propose("y");
+    await small.during(30, first);
+    connection.mend();
+    expect(await small.during(200, Promise.all([log.appendEntries(["x"], call), later]))).toEqual([
+      false,
+      "y",
+    ]);
+  });
+
+  it("keeps the outcome unknown while the group does not answer", async () => {
+    const { small, connection, log } = await follower(isMember);
+    connection.cut();
+    const retry = small.during(100, log.appendEntries(["x"], { ...call, timeoutMs: 50 }));
+    await expect(retry).rejects.toMatchObject({ outcome: "unknown", ...call });
+  });
+});
