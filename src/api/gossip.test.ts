@@ -310,13 +310,14 @@ test("a merged value survives a merge that join can't take, and changes to what 
   expect(await read()).toEqual([["a"], []]);
 });
 
-test.each([{ gpu: shared(), "gpu/a100": shared() }, { "gpu/max": merged({ zero: 0, join: Math.max }) }])(
-  "states whose values a slash would mix or lose are refused: %#",
-  (kinds) => {
-    const options = { network: new MemoryNetwork(), state: kinds as never };
-    expect(() => createConsensus("gossip", "a", [], options)).toThrow("would lose or mix values");
-  },
-);
+test.each([
+  { gpu: shared(), "gpu/a100": shared() },
+  { gpu: sets(), "gpu/a100": versions() },
+  { "gpu/max": merged({ zero: 0, join: Math.max }) },
+])("states whose values a slash would mix or lose are refused: %#", (kinds) => {
+  const options = { network: new MemoryNetwork(), state: kinds as never };
+  expect(() => createConsensus("gossip", "a", [], options)).toThrow("would lose or mix values");
+});
 
 test.each([
   ["gossip", counters()],

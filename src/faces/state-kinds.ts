@@ -17,6 +17,7 @@ import {
   counters,
   highest,
   isSharedKind,
+  prefixOf,
   sets,
   shared,
   versions,
@@ -238,7 +239,9 @@ export function checkKinds(mechanism: Mechanism, given: unknown): StateKinds {
 /** A slash separates a shared state's name from its keys. So "gpu/a" would mix with "gpu", and no agent would find its `join`. */
 function checkSlashes(states: readonly (readonly [string, AnySharedKind])[]): void {
   for (const [name, { kind }] of states) {
-    const isInside = states.some(([other, its]) => its.kind === kind && name.startsWith(`${other}/`));
+    const isInside = states.some(
+      ([other, its]) => other !== name && prefixOf(kind, name).startsWith(prefixOf(its.kind, other)),
+    );
     if (isInside || (kind === "merged" && name.includes("/")))
       throw badOption(
         `The shared state ${shown(name)} would lose or mix values.`,
