@@ -338,3 +338,15 @@ test.each([
   await using _other = open("a", "other");
   expect(() => open("b", "__proto__")).toThrow(expect.objectContaining({ code: "GROUP_MISMATCH" }));
 });
+
+test("a merged value of null is not taken for an absent one", async () => {
+  // Null stands for a conflict.
+  const agreed = merged<string | null>({
+    zero: "",
+    join: (a, b) => (a === "" || a === b ? b : b === "" ? a : null),
+  });
+  await using fleet = createConsensus("gossip", "a", [], { state: { agreed }, network: new MemoryNetwork() });
+  for (const model of ["v1", "v2"]) await fleet.state.agreed.merge("model", model);
+  expect(await fleet.state.agreed.list()).toEqual([{ key: "model", value: null }]);
+  expect(await fleet.state.agreed.get("model")).toBeNull();
+});

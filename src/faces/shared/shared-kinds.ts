@@ -246,7 +246,10 @@ const makers: {
     make: (space, kind): Calls<MergedFace> => ({
       merge: async (key, value, call) =>
         space.change(key, { kind: "merge", value: joinable(kind, value) }, call),
-      get: async (key, read) => (await space.read(key, read)) ?? structuredClone(kind.zero as Json),
+      get: async (key, read) => {
+        const value = await space.read(key, read);
+        return value === undefined ? structuredClone(kind.zero as Json) : value;
+      },
     }),
   },
 };
