@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { fakeCluster, testCluster } from "../../test/support/fake-agent.ts";
 import { ByteWriter, emptyBytes } from "../core/bytes.ts";
+import { MalformedError } from "../core/errors.ts";
 import { parseAddress } from "../platform/address.ts";
 import { ClientLink } from "./client-link.ts";
 
@@ -34,4 +35,15 @@ test("an answer to a cancelled request is ignored, also after the numbers wrap, 
   for (let count = 0; count < 2; count++) link.ask("status", "", false, () => {})();
   expect(answer(2 ** 31)).not.toThrow();
   expect(answer(2 ** 31 + 1)).toThrow("nothing that was asked");
+});
+
+test("a request whose failure is malformed ends when the link closes", async () => {
+  const link = await openLink();
+  const settle = vi.fn<() => void>();
+  link.ask("backupPiece", "main", 0, settle);
+  const head = new ByteWriter().uint32(1).finish();
+  expect(() => link.frame({ kind: "failed", group: "main", head, tail: emptyBytes })).toThrow(MalformedError);
+  link.close("a frame is malformed");
+  await new Promise(setImmediate);
+  expect(settle).toHaveBeenCalledExactlyOnceWith(undefined, undefined);
 });

@@ -317,8 +317,10 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       return;
     }
     if (frame.kind === "failed") {
+      // Decode first: if that throws, `closed` must still find the request.
+      const failure = readToEnd(failureLayout, reader, emptyBytes);
       this.#requests.delete(number);
-      request.settle(undefined, emptyBytes, readToEnd(failureLayout, reader, emptyBytes));
+      request.settle(undefined, emptyBytes, failure);
     } else if (frame.kind === request.answerKind) {
       this.#requests.delete(number);
       request.settle(reader, frame.tail);
