@@ -5,7 +5,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
+import { TableClient } from "../faces/table-client.ts";
 import type { Gossip, Log } from "../faces/types.ts";
 import { gates, leases, map, motions, queues } from "../faces/state-kinds.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
@@ -105,4 +106,13 @@ test("a group in memory starts at once, although the one before it is still clos
   const next = createConsensus("raft", "a", ["b"], { network });
   closers.push(async () => Promise.all([closing, next.close()]));
   expect(next.status().members).toEqual(["a", "b"]);
+});
+
+test("a history that is closed while it looks up a client does not yield that client as unknown", async () => {
+  const log = createConsensus("raft", "a", [], { network: new MemoryNetwork() });
+  await log.propose(1);
+  const ask = vi.spyOn(TableClient.prototype, "ask").mockImplementationOnce(async () => log.close());
+  const first = await log.history({ from: log.status().applied })[Symbol.asyncIterator]().next();
+  ask.mockRestore();
+  expect(first).toEqual({ done: true });
 });

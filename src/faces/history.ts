@@ -140,6 +140,8 @@ export class History {
     const client =
       (await table.ask<ClientId | null>("client", { session }, read).catch(() => null)) ??
       (await readRun(this.#client, session, wait, openerOf).catch(() => ""));
+    // On a closed handle both reads fail, which says nothing about the client.
+    this.#client.questions.requireOpen();
     this.#remember(session, client);
     return client;
   }
