@@ -4,7 +4,7 @@ import { badOption, isList, shown } from "../core/arguments.ts";
 import { checkToken, hashOfToken, newToken, tokenBytes } from "../net/token.ts";
 import { accessMachine, type ClientRole, type Grant } from "../state/grants.ts";
 import type { GroupClient } from "./group-client.ts";
-import { callChecks, checkCall, checker, checkName, checkRead, optional } from "./options.ts";
+import { callChecks, checkCall, checkName, checkRead, optional, writeChecker } from "./options.ts";
 import type { Call, CheckedCall, Checks, ReadCall } from "./options.ts";
 import { type Details, TableClient } from "./table-client.ts";
 
@@ -46,7 +46,7 @@ export interface AccessFace {
   list(call?: ReadCall): Promise<readonly Grant[]>;
 }
 
-const checkGrant = checker("a grant", '{ prefixes: ["jobs/"] }', {
+const checkGrant = writeChecker("a grant", '{ prefixes: ["jobs/"] }', {
   ...callChecks,
   prefixes: optional((prefixes) => {
     if (isList(prefixes)) return prefixes.map((prefix) => checkName("prefix", prefix));

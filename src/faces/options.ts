@@ -98,6 +98,16 @@ export function checker<Each extends EachCheck<Each>>(
   };
 }
 
+/** A `checker` for a write, whose default timeout may grow: see `backlog-timeout.ts`. */
+export function writeChecker<Each extends EachCheck<Each>>(
+  of: string,
+  like: string,
+  checks: Each,
+): (options: Call | undefined) => CheckedOptions<Each> & Pick<CheckedCall, "hasDefaultTimeout"> {
+  const check = checker(of, like, checks);
+  return (options) => Object.assign(check(options), { hasDefaultTimeout: options?.timeoutMs === undefined });
+}
+
 /** The same check, for an option that may be left out. */
 export function optional<T>(
   check: (value: unknown, name: string) => T,

@@ -19,10 +19,10 @@ import type { AttestAnswer, Explanation } from "../state/statements.ts";
 import { hasUnknownOutcome } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import {
+  writeChecker,
   type Call,
   callChecks,
   checkCall,
-  checker,
   checkName,
   checkRead,
   type Checks,
@@ -72,7 +72,7 @@ export interface StatementFace {
 }
 
 const { requestId: _, ...waitChecks } = callChecks;
-const checkOptions = checker("a statement", "{ expiresInMs: 86_400_000 }", {
+const checkOptions = writeChecker("a statement", "{ expiresInMs: 86_400_000 }", {
   ...waitChecks,
   evidence: (evidence = []) => {
     if (isList(evidence)) return evidence.map(checkSubject);

@@ -31,6 +31,7 @@ import {
   checkToken,
   checkWhole,
   optional,
+  writeChecker,
   type Call,
   type Checks,
   type ReadCall,
@@ -203,12 +204,12 @@ const checkGateOptions = checker("a gate", "{ timeoutMs: 30_000 }", {
   }),
 } satisfies Checks<AskingOptions>);
 
-const checkApprove = checker("an approval", "{ timeoutMs: 30_000 }", {
+const checkApprove = writeChecker("an approval", "{ timeoutMs: 30_000 }", {
   ...callChecks,
   runs: optional((runs) => checkWhole("runs", runs, 0, Number.MAX_SAFE_INTEGER)),
 } satisfies Checks<ApproveOptions>);
 
-const checkRefuse = checker("a refusal", "{ timeoutMs: 30_000 }", { ...callChecks, args: asGiven });
+const checkRefuse = writeChecker("a refusal", "{ timeoutMs: 30_000 }", { ...callChecks, args: asGiven });
 
 const checkRule = checker("a rule", '{ gates: "refund:*", approvers: ["ann", "bob"], needed: 1 }', {
   gates: (gates) => checkName("gate", gates),

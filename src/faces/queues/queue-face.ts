@@ -20,12 +20,12 @@ import type { Task } from "./held-task.ts";
 import {
   callChecks,
   checkCall,
-  checker,
   checkName,
   checkRead,
   checkToken,
   checkWhole,
   isWhole,
+  writeChecker,
   type Call,
   type CheckedRead,
   type Checks,
@@ -90,7 +90,7 @@ export interface QueueFace<V = Json> {
 
 const attemptsMaxDefault = 5;
 
-const checkEnqueue = checker("enqueue", '{ key: "customer-17" }', {
+const checkEnqueue = writeChecker("enqueue", '{ key: "customer-17" }', {
   ...callChecks,
   key: (key) => (key === undefined ? "" : checkName("key", key)),
   delayMs: (delayMs, name) => checkWhole(name, delayMs ?? 0, 0, limits.leaseMsMax),
@@ -170,7 +170,7 @@ async function enqueue(
   value: Json,
   options: EnqueueOptions | undefined,
 ): Promise<number> {
-  const call = Object.assign(checkEnqueue(options), { hasDefaultTimeout: options?.timeoutMs === undefined });
+  const call = checkEnqueue(options);
   const { after, key, delayMs, attemptsMax } = call;
   const details = { value: checkedJson(value), key, delayMs, attemptsMax };
   try {

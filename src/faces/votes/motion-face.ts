@@ -17,6 +17,7 @@ import type { GroupClient } from "../group-client.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import {
   asGiven,
+  writeChecker,
   type Call,
   callChecks,
   checkCall,
@@ -133,7 +134,10 @@ const checkMotion = checker("a motion", like, {
 
 const closeMarginMs = 20;
 
-const checkCast = checker("a ballot", '{ reason: "the tests fail" }', { ...callChecks, reason: asGiven });
+const checkCast = writeChecker("a ballot", '{ reason: "the tests fail" }', {
+  ...callChecks,
+  reason: asGiven,
+});
 const checkWait = checker("outcome", "{ timeoutMs: 60_000 }", {
   ...callChecks,
   timeoutMs: claimChecks.timeoutMs,
