@@ -43,6 +43,8 @@ interface Guest {
 
 /** Before a denial we ask the groups with roles, and at most this many others: there may be thousands. */
 const otherGroupsMax = 16;
+/** Shorter than a handshake, so that the client still gets our refusal. */
+const catchUpMsMax = limits.handshakeMsMax - 1000;
 
 /**
  * What an agent calls itself as a client of another. Not its id: a program may have the same name by chance, such as that of its
@@ -149,7 +151,7 @@ export class ClientGuard {
       const asked = new Set([...this.#groups, ...this.#othersToAsk()]);
       const hubs = [...asked];
       const lacksGroup = hubs.length === 0 || this.#options.awaitsGroup?.(asked) === true;
-      const areCurrent = await Promise.all(hubs.map(async (hub) => hub.catchesUp(limits.handshakeMsMax)));
+      const areCurrent = await Promise.all(hubs.map(async (hub) => hub.catchesUp(catchUpMsMax)));
       // A group that we did not ask may have got its first role meanwhile.
       const client = find([...this.#groups, ...hubs]);
       if (client !== undefined) return client;

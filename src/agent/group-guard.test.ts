@@ -8,6 +8,7 @@ import { FakeGroup } from "../../test/support/fake-group.ts";
 import { StateLog } from "../../test/support/state-log.ts";
 import { decodeText, encodeCommand, encodeText, entryPayload, type EntryKind } from "../core/index.ts";
 import type { GroupName } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 import { systemClock } from "../platform/clock.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 import { clientIds } from "../state/access.ts";
@@ -182,4 +183,12 @@ test("among many groups without roles, the last opened and those that are behind
     code: "DENIED",
   });
   expect([asked.has(50), asked.has(99), asked.size]).toEqual([true, true, 16]);
+});
+
+test("a client hears that a group is silent before its handshake times out", async () => {
+  const catchesUp = vi.fn<GroupHub["catchesUp"]>().mockResolvedValue(false);
+  const guard = new ClientGuard({ hubs: () => [{ catchesUp } as unknown as GroupHub], isAgent: () => false });
+  const refusal = await guard.identify({ where: "" }, { token: new Uint8Array(32) });
+  expect(refusal).toMatchObject({ code: "NO_QUORUM" });
+  expect(catchesUp.mock.lastCall?.[0]).toBeLessThan(limits.handshakeMsMax);
 });
