@@ -9,6 +9,7 @@ import {
   PieceFormat,
   pieceHeadBytes,
   pieceLength,
+  snapshotOfFile,
   type FiledSnapshot,
   type HeaderFound,
 } from "./snapshot-format.ts";
@@ -87,7 +88,7 @@ export class SnapshotReader {
   }
 }
 
-/** `damaged`: the header is wrong. Pieces are checked when they are read. */
+/** `damaged`: the header is wrong, or contradicts the file's name. Pieces are checked when they are read. */
 export type OpenedSnapshot =
   | { readonly kind: "found"; readonly reader: SnapshotReader }
   | { readonly kind: "missing" }
@@ -114,6 +115,10 @@ export function openSnapshotFile(
       return bytes.subarray(0, file.read(0, bytes));
     }, checksum);
     if (found.kind !== "found") return { ...found, bytes: file.byteLength() };
+    // A backup may have any name.
+    const { group, index } = snapshotOfFile(name) ?? found.snapshot;
+    if (group !== found.snapshot.group || index !== found.snapshot.index)
+      return { kind: "damaged", bytes: file.byteLength() };
     reader = new SnapshotReader(found.snapshot, file, checksum, onClose);
     return { kind: "found", reader };
   } finally {

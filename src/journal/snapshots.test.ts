@@ -394,6 +394,15 @@ describe("an inspection", () => {
     expect([stage.failures, problems()]).toEqual([[], []]);
   });
 
+  it.each([nameOf(8), nameOf(7, other)])("J23: finds a file renamed to $index of $group", (name) => {
+    const stage = new SnapshotStage();
+    stage.take(nameOf(7), stateBytes(1, 30));
+    stage.disk.rename(stage.files()[0]!, snapshotFileName(name.group, name.index, "whole"));
+    const problems = watchFiles(stage.disk);
+    expect(runToEnd(inspectingSnapshots(stage.disk, crc32))).toMatchObject([{ state: "damaged" }]);
+    expect(problems()).toEqual([]);
+  });
+
   it("J20: distinguishes complete, damaged and unfinished snapshots, and changes nothing", () => {
     const stage = new SnapshotStage();
     stage.take(nameOf(7), stateBytes(7, 300));

@@ -92,7 +92,7 @@ export class SnapshotStore {
     );
     if (found.kind !== "found") return found;
     const { reader } = found;
-    if (reader.snapshot.group !== group || reader.snapshot.index !== index || reader.surplusBytes !== 0) {
+    if (reader.surplusBytes !== 0) {
       reader.close();
       return { kind: "damaged" };
     }
