@@ -337,8 +337,6 @@ export class GroupSnapshots {
       this.#takingFailed(taking.index, new Error("this member does not know yet who the members are"));
       return;
     }
-    if (this.#damaged !== undefined) this.#replacement = snapshot.index;
-    this.#damaged = undefined;
     this.#group.options.observer.snapshotNews({ kind: "taken", snapshot });
   }
 
@@ -416,11 +414,11 @@ export class GroupSnapshots {
     const before = this.#base;
     this.#group.feed(input);
     this.#base = this.#group.core.base?.index ?? before;
-    if (this.#base !== before) this.#lastFailure = undefined;
-    if (this.#base !== before && before > 0) {
-      this.#previousBases.push({ index: before, until: this.#group.pushed });
-    }
     this.#hasNewFile = true;
+    if (this.#base === before) return;
+    if (this.#damaged !== undefined) this.#replacement = this.#base;
+    this.#damaged = this.#lastFailure = undefined;
+    if (before > 0) this.#previousBases.push({ index: before, until: this.#group.pushed });
   }
 
   // ── files ──

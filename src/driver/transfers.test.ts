@@ -65,6 +65,17 @@ describe("a receiver", () => {
     }
   });
 
+  it("D30: forgets the damage of a base that a received snapshot has replaced", () => {
+    const world = sender(2);
+    world.group.replaceSnapshot?.(logIndex(2));
+    for (const message of [offered, ...pieces]) world.hear(message);
+    world.sync();
+    world.apply(11);
+    expect(world.core.base?.index, "no snapshot is due").toBe(10);
+    world.group.replaceSnapshot?.(logIndex(10));
+    expect(world.told).toContain("damaged 10");
+  });
+
   it("D35: repeats a request after a timeout", () => {
     const world = receiver();
     world.hear(offered);
