@@ -50,10 +50,13 @@ export class Delivery {
     this.#load = undefined;
   }
 
-  restore(index: LogIndex): void {
+  /** The peer's snapshot is the durable base now. Has the driver replace the state by it. */
+  restore(): void {
+    const snapshot = present(this.#member.baseSnapshot, "an installed base has a snapshot");
     this.isPaused = false;
     this.isRestoring = true;
-    this.delivered = index;
+    this.delivered = snapshot.index;
+    this.#member.out.events.push({ kind: "restore", snapshot });
   }
 
   /** Delivers entries up to `bound`, which are committed and durable, as far as the window allows. */

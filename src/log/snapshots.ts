@@ -42,7 +42,7 @@ export function baseMayBeDurable(state: LogState): void {
   const isNew = state.durableBase < state.base.index && state.baseRecord <= state.pending.durableRecord;
   if (isNew) {
     state.durableBase = state.base.index;
-    if (state.delivery.isPaused) restore(state);
+    if (state.delivery.isPaused) state.delivery.restore();
     compact(state);
   }
   updateNeededFrom(state);
@@ -94,10 +94,4 @@ function install(state: LogState, snapshot: Snapshot, anchor: Anchor): void {
   state.delivery.pause();
   // The candidacy was for another log, and perhaps another configuration.
   if (state.role.kind !== "follower") becomeFollower(state, undefined);
-}
-
-function restore(state: LogState): void {
-  const snapshot = present(state.baseSnapshot, "an installed base has a snapshot");
-  state.delivery.restore(snapshot.index);
-  state.out.events.push({ kind: "restore", snapshot });
 }

@@ -98,11 +98,7 @@ export function checkBaseDurable(state: PbftState): void {
   const { sequence } = content;
   if (proof === undefined || state.baseRecord > state.durableRecord || sequence <= state.durableBase) return;
   state.durableBase = sequence;
-  if (state.delivery.isPaused) {
-    const snapshot = present(state.baseSnapshot, "an installed base has a snapshot");
-    state.delivery.restore(snapshot.index);
-    state.out.events.push({ kind: "restore", snapshot });
-  }
+  if (state.delivery.isPaused) state.delivery.restore();
   compact(state);
   planRelease(state);
 }
