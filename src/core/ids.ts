@@ -49,8 +49,12 @@ export function groupOption(group: string): string {
 
 /** Checks a group's name from outside. Throws `BAD_NAME`. */
 export function groupName(name: unknown): GroupName {
-  if (typeof name !== "string" || !namePattern.test(name)) throw badName("a group", name);
-  return name as GroupName;
+  if (!isGroupName(name)) throw badName("a group", name);
+  return name;
+}
+
+export function isGroupName(name: unknown): name is GroupName {
+  return isAgentId(name);
 }
 
 function badName(what: string, name: unknown): QuorateError {

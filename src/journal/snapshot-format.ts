@@ -6,8 +6,8 @@ import { assert } from "../core/assert.ts";
 import type { Snapshot } from "../core/boundary.ts";
 import { ByteWriter, equalBytes, readUint32, writeUint32 } from "../core/bytes.ts";
 import type { Checksum } from "../core/checksum.ts";
-import { MalformedError, QuorateError } from "../core/errors.ts";
-import { groupName, type GroupName, type LogIndex } from "../core/ids.ts";
+import { MalformedError, unlessMalformed } from "../core/errors.ts";
+import { isGroupName, type GroupName, type LogIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { bytes, checked, decode, encode, struct, text, uint32, uint53, type Layout } from "../log/layout.ts";
 
@@ -57,14 +57,8 @@ export interface SnapshotFileName {
 export function snapshotOfFile(name: string): SnapshotFileName | undefined {
   const [, digits = "", safe = "", suffix] = namePattern.exec(name) ?? [];
   const index = Number.parseInt(digits, 16);
-  if (!Number.isSafeInteger(index)) return undefined;
-  let group: GroupName;
-  try {
-    group = groupName(safe.replaceAll(/\+([a-z])/g, (_, letter: string) => letter.toUpperCase()));
-  } catch (error) {
-    if (error instanceof QuorateError) return undefined;
-    throw error;
-  }
+  const group = safe.replaceAll(/\+([a-z])/g, (_, letter: string) => letter.toUpperCase());
+  if (!Number.isSafeInteger(index) || !isGroupName(group)) return undefined;
   const kind = (suffix === "snapshot" ? "whole" : suffix) as SnapshotFileKind;
   const found = { group, index: index as LogIndex, kind };
   return snapshotFileName(group, found.index, kind) === name ? found : undefined;
@@ -84,7 +78,7 @@ const fields: Layout<FiledSnapshot> = checked(
     anchor: bytes,
   }),
   (snapshot) => {
-    groupName(snapshot.group);
+    if (!isGroupName(snapshot.group)) throw new MalformedError("not a valid group name");
     if (!isAcceptable(snapshot)) throw new MalformedError("a snapshot beyond the limits");
   },
 );
@@ -115,12 +109,8 @@ export function decodeHeader(read: (byteLength: number) => Uint8Array, checksum:
   if (readUint32(header, 4) !== checksum(header.subarray(8))) return { kind: "damaged" };
   const version = readUint32(header, 8);
   if (version !== snapshotFormatVersion) return { kind: "otherVersion", version };
-  try {
-    return { kind: "found", snapshot: decode(fields, header.subarray(prefixBytes)) };
-  } catch (error) {
-    if (error instanceof MalformedError || error instanceof QuorateError) return { kind: "damaged" };
-    throw error;
-  }
+  const snapshot = unlessMalformed(() => decode(fields, header.subarray(prefixBytes)));
+  return snapshot === undefined ? { kind: "damaged" } : { kind: "found", snapshot };
 }
 
 /** Whether a snapshot, perhaps offered by a peer, is within the limits. */

@@ -1,14 +1,13 @@
 /** Layouts that several messages and records share. */
 import { unlessMalformed } from "../core/errors.ts";
+import { isAgentId } from "../core/ids.ts";
 import {
-  agentId,
   type ByteReader,
   isSound,
   limits,
   MalformedError,
   membersOf,
   publicKeyBytes,
-  QuorateError,
   type Address,
   type AgentId,
   type LogIndex,
@@ -44,12 +43,9 @@ export const ticket = uint53 as Layout<Ticket>;
 export const agent: Layout<AgentId> = {
   write: (id, head) => head.text(id),
   read(head) {
-    try {
-      return agentId(head.text());
-    } catch (cause) {
-      if (cause instanceof QuorateError) throw new MalformedError("not a valid agent id", { cause });
-      throw cause;
-    }
+    const id = head.text();
+    if (!isAgentId(id)) throw new MalformedError("not a valid agent id");
+    return id;
   },
 };
 
