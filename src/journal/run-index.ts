@@ -59,21 +59,13 @@ export class RunIndex {
     const from = this.#positionOf(run.first);
     let to = from;
     while (to < this.#runs.length && this.#runs[to]!.first <= run.last) to += 1;
-    const kept: RunPlace[] = [];
-    if (from < to) {
-      const before = this.#runs[from]!;
-      const after = this.#runs[to - 1]!;
-      if (before.first < run.first && this.#needed < run.first) kept.push({ ...before, last: run.first - 1 });
-      kept.push(run);
-      if (after.last > run.last) kept.push({ ...after, first: run.last + 1 });
-    } else {
-      kept.push(run);
+    const kept = [run];
+    for (const old of this.#runs.slice(from, to)) {
+      if (old.first < run.first && this.#needed < run.first) kept.unshift({ ...old, last: run.first - 1 });
+      if (old.last > run.last) kept.push({ ...old, first: run.last + 1 });
+      old.block.segment.removeRun(old.byteLength);
     }
     for (const rest of kept) if (rest !== run) rest.block.segment.addRun(rest.byteLength);
-    for (let position = from; position < to; position++) {
-      const replaced = this.#runs[position]!;
-      replaced.block.segment.removeRun(replaced.byteLength);
-    }
     this.#runs.splice(from, to - from, ...kept);
   }
 
