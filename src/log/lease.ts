@@ -63,7 +63,7 @@ export interface Pledge {
 
 export interface ReadLease {
   /** When each of the last rounds was sent, by `round % roundsMax`. */
-  readonly leftAt: Now[];
+  readonly sentAt: Now[];
   /** The leader has asked a successor to campaign, so pledges may be broken. */
   isRevoked: boolean;
 }
@@ -72,7 +72,7 @@ export interface ReadLease {
 export function nextRound(state: LogState, leading: LeaderState): void {
   leading.round += 1;
   if (!state.leaseReads) return;
-  leading.lease.leftAt[leading.round % roundsMax] = { monotonic: state.now.monotonic, wall: state.now.wall };
+  leading.lease.sentAt[leading.round % roundsMax] = { monotonic: state.now.monotonic, wall: state.now.wall };
 }
 
 /** Takes the pledge from a heartbeat answer, if any. Counts at most this agent's own shortest election timeout. */
@@ -82,12 +82,12 @@ export function notePledge(
   peer: Progress,
   { round, pledge }: HeartbeatAnswer,
 ): void {
-  const left = leading.lease.leftAt[round % roundsMax];
-  if (left === undefined || pledge === undefined || round <= leading.round - roundsMax) return;
+  const sent = leading.lease.sentAt[round % roundsMax];
+  if (sent === undefined || pledge === undefined || round <= leading.round - roundsMax) return;
   const duration = minusClockDrift(Math.min(pledge, state.electionTimeoutMin));
-  const ends = left.monotonic + duration;
+  const ends = sent.monotonic + duration;
   if (peer.pledge === undefined || peer.pledge.from.monotonic + peer.pledge.duration < ends)
-    peer.pledge = { from: left, duration };
+    peer.pledge = { from: sent, duration };
 }
 
 /** The part of a pledge that is certain even if the leader's clock is slower than the voter's, within the allowed drift. */
@@ -106,7 +106,7 @@ function isInForce({ from, duration }: Pledge, { monotonic, wall }: Now): boolea
 
 /** The leader hibernates. Old pledges must not count when it wakes. */
 export function endLease(leading: LeaderState): void {
-  leading.lease.leftAt.length = 0;
+  leading.lease.sentAt.length = 0;
   for (const peer of leading.peers.values()) peer.pledge = undefined;
 }
 

@@ -171,7 +171,7 @@ export class LeaderState {
   readonly clock: LeaderClock;
   /** The highest priority among the other available voters at the last beat. */
   nextPriority = 0;
-  readonly lease: ReadLease = { leftAt: [], isRevoked: false };
+  readonly lease: ReadLease = { sentAt: [], isRevoked: false };
   transfer: Transfer | undefined;
   /** Its removal is committed, and it has tried to transfer leadership. */
   isSteppingDown = false;
@@ -214,7 +214,7 @@ export class LogState extends MemberState<LogProtocol> {
   readonly electionTimeoutMin: Micros;
   readonly electionTimeoutMax: Micros;
   readonly heartbeatInterval: Micros;
-  /** 0 to `limits.priorityMax`. At 0 it leads only if asked to. */
+  /** 0 to `limits.priorityMax`. At 0 it avoids leading (R42). */
   readonly priority: number;
   readonly leaseReads: boolean;
   /** See `ThriftOptions`. 0: no append is deferred. */
@@ -277,7 +277,7 @@ export class LogState extends MemberState<LogProtocol> {
   attempts = 0;
   /** The last term in which it ended its pre-vote for a rival (R105). */
   gaveWayIn: Term | undefined;
-  /** Multi-Paxos: candidacies since then that timed out while they copied a log. */
+  /** Multi-Paxos: candidacies since the last leader that timed out while they copied a log. */
   suffixTimeouts = 0;
   /** In how many terms this agent has voted since it last knew a leader. */
   votesWithoutLeader = 0;

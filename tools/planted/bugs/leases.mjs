@@ -19,9 +19,9 @@ export const leaseBugs = [
     pitfall: 11,
     bug: "a lease is counted from the answer",
     file: "src/log/lease.ts",
-    text: "peer.pledge = { from: left, duration };",
+    text: "peer.pledge = { from: sent, duration };",
     becomes:
-      "peer.pledge = { from: { monotonic: peer.heardAt, wall: (left.wall + peer.heardAt - left.monotonic) as Micros }, duration };",
+      "peer.pledge = { from: { monotonic: peer.heardAt, wall: (sent.wall + peer.heardAt - sent.monotonic) as Micros }, duration };",
     test: leases,
     title: "pitfall 11: R44: is not extended by late answers",
   },
