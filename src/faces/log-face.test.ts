@@ -56,3 +56,12 @@ describe.each([
     await expect(retry).rejects.toMatchObject({ outcome: "unknown", ...call });
   });
 });
+
+it("a member without a leader resolves to false, also for a request id of the caller", async () => {
+  const { small, connection, log } = await follower(true);
+  const query = connection.query.bind(connection);
+  vi.spyOn(connection, "query").mockImplementation((question, at, done) =>
+    at === "local" ? query(question, at, done) : () => {},
+  );
+  expect(await small.during(100, log.appendEntries(["x"], { ...call, timeoutMs: 50 }))).toBe(false);
+});

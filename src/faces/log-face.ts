@@ -25,6 +25,7 @@ import {
   countdown,
   type Call,
   type CheckedCall,
+  type CheckedRead,
   type CheckedWait,
   type Checks,
 } from "./options.ts";
@@ -152,11 +153,13 @@ export class LogHandle<S> implements Log<S> {
 
   /** Whether a command with the call's request id was applied, or is on its way from this handle. */
   async #isRetry(call: CheckedCall): Promise<boolean> {
-    const { session, questions } = this.#client;
+    const { session, questions, gateway } = this.#client;
     if (call.isFirst === true) return false;
     if (session.isSending(call.requestId)) return true;
+    // A member without a leader must answer at once. Its own state has every call that this handle no longer sends.
+    const at = this.#isMember && gateway.status()?.leader === undefined ? "local" : "linearizable";
     try {
-      return (await learn(questions, call.requestId, call)).kind !== "unknown";
+      return (await learn(questions, call.requestId, call, at)).kind !== "unknown";
     } catch (error) {
       const unknown = asUnknownOutcome(error, "Call again with the same request id.") as QuorateError;
       throw errorForCall(unknown, "unknown", call.requestId);
@@ -258,9 +261,10 @@ export function learn(
   questions: QuestionSender,
   id: string,
   { timeoutMs, signal }: CheckedWait,
+  at: CheckedRead["at"] = "linearizable",
 ): Promise<Learned> {
   const question = { machine: proposalsMachine, bytes: encodeLearnQuestion(id), decode: decodeLearned };
-  return questions.ask(question, { timeoutMs, signal, at: "linearizable" });
+  return questions.ask(question, { timeoutMs, signal, at });
 }
 
 /** Throws `BAD_VALUE` unless it is a list. */
