@@ -1,6 +1,5 @@
 /** Handles one group's orders at this agent: membership changes and leadership transfers. */
 import type { Address, AgentId } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import { newcomersOf, type MemberChange } from "../core/members.ts";
 import type { HostedGroup } from "../driver/hosted.ts";
 import type { Order, OrderResult } from "../driver/orders.ts";
@@ -74,7 +73,7 @@ export class GroupOrders {
     }
     const asked = new Map([...addresses].filter(([id]) => newcomers.includes(id)));
     void askForKeys(asked).then((keys) => {
-      const silent = newcomers.filter((id) => !keys.has(id)).slice(0, limits.votersMax);
+      const silent = newcomers.filter((id) => !keys.has(id));
       const still = this.#hosted();
       if (still === undefined) done({ kind: "closed" });
       else if (silent.length > 0) done({ kind: "notReady", agents: silent });

@@ -8,7 +8,6 @@ import type { LogStatus, Refusal } from "../core/boundary.ts";
 import { ByteWriter } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { microsFromMs, never, type AgentId, type Micros } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import { allMembers } from "../core/members.ts";
 import {
   noVersion,
@@ -137,7 +136,7 @@ export class GroupRules {
     const without = missing?.get(name) ?? (kind?.version === noVersion ? waitsFor : undefined);
     const isUnknown = kind !== undefined && (missing === undefined || this.#waitsForSwitch(kind));
     if (without === undefined && !isUnknown) return undefined;
-    return { kind: "notReady", agents: (without ?? []).slice(0, limits.votersMax) };
+    return { kind: "notReady", agents: without ?? [] };
   }
 
   /** A custom machine begins with its oldest version. If all members know a newer one, its first command waits a moment for that. */

@@ -186,7 +186,9 @@ function supportedRefusal(refusal: Refusal, version: WireVersion): Refusal {
     (kind !== "badChange" || has(version, "refusal.badChange")) &&
     (kind !== "notReady" || has(version, "refusal.notReady")) &&
     (kind !== "busy" || refusal.because !== "election" || has(version, "refusal.busy.election"));
-  return isKnown ? refusal : { kind: "notLeader" };
+  if (!isKnown) return { kind: "notLeader" };
+  // With learners or a joint configuration, there may be more names than readers accept.
+  return kind === "notReady" ? { kind, agents: refusal.agents.slice(0, limits.votersMax) } : refusal;
 }
 
 export function writeRefusal(writer: FieldWriter, given: Refusal, version: WireVersion): void {
@@ -198,7 +200,7 @@ export function writeRefusal(writer: FieldWriter, given: Refusal, version: WireV
 export function readRefusal(reader: ByteReader, version: WireVersion): Refusal {
   const read = wireRefusal.read(reader, reader);
   const refusal: Refusal = read.kind === "notLeaderButOther" ? { ...read, kind: "notLeader" } : read;
-  if (supportedRefusal(refusal, version) !== refusal)
+  if (supportedRefusal(refusal, version).kind !== refusal.kind)
     throw new MalformedError("a refusal that its version does not have");
   return refusal;
 }
