@@ -161,6 +161,7 @@ export function foundersOf(mechanism: string, voters: readonly AgentId[], given:
     electionQuorum: electionQuorum ?? 1,
   };
   // If the sizes equal a majority we store no sizes, so that later configurations use majorities, too.
+  // That rounds a replication quorum of exactly half up. We keep it so, because founders must agree across releases (P7).
   const areUsual = neededOf(count, quorums) === majority(count);
   return membersOf(voters, [], areUsual ? undefined : quorums);
 }

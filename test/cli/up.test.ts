@@ -253,6 +253,14 @@ describe("up", { timeout: 60_000 }, () => {
     await until(() => again.up.stdout.slice(before).includes('"agent":"agent_2","state":"down"'), "down");
     expect(await again.up.end()).toBe(0);
   });
+
+  test("accepts the write quorum that founded the cluster, although half counts as a majority", async () => {
+    await using place = new Workplace();
+    const choice = ["--data", "two", "--mechanism", "paxos", "--replication-quorum", "1"];
+    const port = await freePort(2);
+    await place.json(["init", `a=127.0.0.1:${port}`, `b=127.0.0.1:${port + 1}`, ...choice]);
+    expect(await place.run(["up", "--detach", ...choice])).toMatchObject({ code: 0 });
+  });
 });
 
 describe("a folder that is removed while its agents run", { timeout: 60_000 }, () => {

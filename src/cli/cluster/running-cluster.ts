@@ -273,10 +273,12 @@ function requireChoice({ folder, choice = {} }: ClusterOptions, places: readonly
   const { quorums } = foundersIn(file);
   const replicationQuorum = quorumOf(agents.length, quorums, "replication");
   const electionQuorum = quorumOf(agents.length, quorums, "election");
-  const isAsked = (wanted: unknown, has: unknown): boolean => wanted === undefined || wanted === has;
+  const isAsked = (wanted: unknown, ...has: unknown[]): boolean =>
+    wanted === undefined || has.includes(wanted);
   const isSame =
     isAsked(choice.mechanism, mechanism) &&
-    isAsked(choice.replicationQuorum, replicationQuorum) &&
+    // These differ for exactly half of the agents: see `foundersOf`.
+    isAsked(choice.replicationQuorum, replicationQuorum, file.replicationQuorum) &&
     isAsked(choice.electionQuorum, electionQuorum);
   if (isSame) return;
   const needed =
