@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import {
+import fs, {
   cpSync,
   existsSync,
   mkdirSync,
@@ -92,6 +92,21 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
       expect(refusals).toMatchObject(Array.from({ length: 7 }, () => ({ code: "DATA_LOCKED" })));
       held[0]?.value.release();
     }
+  });
+
+  test("is tried again if a later owner has already removed our outdated claim", async () => {
+    const path = temporaryFolder();
+    const overtaken = vi.spyOn(fs, "linkSync").mockImplementationOnce((from) => {
+      const owner = JSON.parse(readFileSync(from, "utf8")) as object;
+      writeFileSync(join(path, "owner.2"), JSON.stringify({ ...owner, released: true }));
+    });
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      overtaken.mockRestore();
+      syncBuiltinESMExports();
+    });
+    (await FolderLock.acquire(path)).release();
+    expect(leftIn(path)).toEqual(["owner.3"]);
   });
 
   test("reports that the folder was deleted or replaced, and leaves the new folder's lock alone", async () => {

@@ -28,7 +28,6 @@ import {
   renameSync,
   rmSync,
   statSync,
-  unlinkSync,
   writeFileSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
@@ -340,7 +339,8 @@ async function link(folder: string, owner: Owner, free: number): Promise<number>
           syncFolderStrictly(folder);
           return number;
         }
-        unlinkSync(ownerPath(folder, number));
+        // The later owner may have removed it already.
+        rmSync(ownerPath(folder, number), { force: true });
       }
       // oxlint-disable-next-line no-await-in-loop -- retries until the folder has an owner
       last = await findFree(folder);
