@@ -20,6 +20,7 @@ import { readClusterFile, writeClusterFile } from "./cluster-file.ts";
 import { clusterIdText, newClusterId } from "./cluster-id.ts";
 import { unusable } from "./access.ts";
 import { createDataFolder, DataFolder, moveToCluster, readIdentity } from "./data-folder.ts";
+import { hasOpen, readOwner } from "./lock-owner.ts";
 
 describe("a data folder", () => {
   test("is created with identity, journal, and a key that only its owner may read", () => {
@@ -40,6 +41,15 @@ describe("a data folder", () => {
     expect(one.cluster).not.toEqual(other.cluster);
     const same = createDataFolder(join(path, "3"), { agent: "b", cluster: one.cluster });
     expect(same.cluster).toEqual(one.cluster);
+  });
+
+  test.runIf(process.platform === "linux")("is not left open if its snapshots are unusable", async () => {
+    const path = join(temporaryFolder(), "a");
+    createDataFolder(path, { agent: "a" });
+    rmdirSync(join(path, "snapshots"));
+    writeFileSync(join(path, "snapshots"), "");
+    expect((await failure(async () => DataFolder.open(path))).code).toBe("DENIED");
+    expect(hasOpen(readOwner(path, 1)!, path)).toBe(false);
   });
 
   test("is opened with the cluster that a recovery gave it just before the lock was free", async () => {

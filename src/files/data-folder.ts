@@ -170,11 +170,12 @@ export class DataFolder {
     this.path = path;
     this.identity = identity;
     const mayWrite = (): void => lock.requireHeld();
-    this.disk = new NodeDisk(join(path, files.journal), "readAndWrite", mayWrite);
     const snapshots = snapshotFolderOf(path);
     // Data folders of the first version have none. If it was deleted, the groups will notice that their snapshots are missing.
     makeFolderDurably(snapshots, 0o700);
     this.snapshots = new NodeDisk(snapshots, "readAndWrite", mayWrite);
+    // Last, so that unusable snapshots leave nothing open. `open` has checked the journal.
+    this.disk = new NodeDisk(join(path, files.journal), "readAndWrite", mayWrite);
     this.#signer = signer;
     this.#lock = lock;
   }
