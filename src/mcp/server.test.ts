@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { within } from "../platform/within.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
-import { ToolRunner, type McpOptions } from "./server.ts";
+import { hostGone, ToolRunner, type McpOptions } from "./server.ts";
 import { type Open, ToolSession } from "./session.ts";
 import type { Tool, ToolContext } from "./tool.ts";
 import { workTools } from "./work-tools.ts";
@@ -264,4 +264,8 @@ test("closing waits for an earlier close, so that the server does not exit befor
   void runner.close().then(() => events.push("exit"));
   await vi.advanceTimersByTimeAsync(100);
   expect(events).toEqual(["released", "exit"]);
+});
+
+test("a signal that came while the server was loading ends it", async () => {
+  expect(await Promise.race([hostGone(AbortSignal.abort()), Promise.resolve("serves on")])).toBeUndefined();
 });

@@ -261,9 +261,11 @@ export async function serveMcp(options: McpOptions): Promise<void> {
   await Promise.all([...chats.all.map(async (runner) => runner.close()), answers.removeFiles()]);
 }
 
-function hostGone(signal: AbortSignal): Promise<unknown> {
+/** Also resolves once `signal` has aborted. */
+export function hostGone(signal: AbortSignal): Promise<unknown> {
   const parent = process.ppid;
   return new Promise((end) => {
+    if (signal.aborted) return end(undefined);
     // A host may exit without closing our stdin. On Windows, `ppid` then stays the same.
     setInterval(() => {
       if (process.ppid !== parent || !processExists(parent)) end(undefined);
