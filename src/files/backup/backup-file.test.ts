@@ -120,11 +120,11 @@ describe("reading", () => {
     expect(whole).toEqual(["reading", "checking"]);
     for (const until of ["reading", "checking"]) {
       const giveUp = new AbortController();
-      const follower: ProgressListener = {
+      const listener: ProgressListener = {
         signal: giveUp.signal,
         onProgress: (purpose) => purpose === until && giveUp.abort(),
       };
-      expect(await codeOf(async () => checkBackup(path, known, follower))).toBe("ABORTED");
+      expect(await codeOf(async () => checkBackup(path, known, listener))).toBe("ABORTED");
     }
   });
 

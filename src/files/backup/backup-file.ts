@@ -76,14 +76,14 @@ export interface ReadBackup {
 export async function readBackup(
   path: string,
   known: MachinesByName,
-  follower: ProgressListener = noListener,
+  listener: ProgressListener = noListener,
   fit: Fit = {},
 ): Promise<ReadBackup> {
   const backup = openBackup(path);
   const { snapshot } = backup;
   const byteLength = backup.file.byteLength();
   const read = (purpose: Purpose): Iterable<Uint8Array> =>
-    withProgress(backup.pieces(), snapshot.byteLength, purpose, follower);
+    withProgress(backup.pieces(), snapshot.byteLength, purpose, listener);
   try {
     const { state, names, lacked } = await stateIn(read, snapshot, known, fit);
     const proven = names.some((name) => lacked.includes(name)) ? "bytes" : "state";

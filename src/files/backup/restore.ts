@@ -62,9 +62,9 @@ interface GroupStart {
 
 type WithProgress = (pieces: Iterable<Uint8Array>) => Iterable<Uint8Array>;
 
-async function startGroup(dataFolder: string, beginning: GroupStart, told?: WithProgress): Promise<void> {
+async function startGroup(dataFolder: string, beginning: GroupStart, track?: WithProgress): Promise<void> {
   using folder = await DataFolder.open(dataFolder);
-  const base = await storeAtUnusedIndex(folder, beginning, told);
+  const base = await storeAtUnusedIndex(folder, beginning, track);
   await foundGroup(folder, beginning.group, { ...base, hardState: { term: base.term } });
 }
 
@@ -77,12 +77,12 @@ async function startGroup(dataFolder: string, beginning: GroupStart, told?: With
 export async function storeAtUnusedIndex(
   folder: DataFolder,
   { group, state, anchor, used }: GroupStart,
-  told: WithProgress = (pieces) => pieces,
+  track: WithProgress = (pieces) => pieces,
 ): Promise<BaseRecord> {
   state.moveTo(Math.max(used + 1, anchor.time, unreachedIndexOf(folder.identity.cluster)));
   const index = logIndex(state.applied);
   const name = { group, index, digest: state.digest(), anchor: encodeAnchor(anchor) };
-  const { digest, byteLength } = await storeSnapshot(folder, name, told(state.snapshot()));
+  const { digest, byteLength } = await storeSnapshot(folder, name, track(state.snapshot()));
   return { kind: "base", index, ...anchor, snapshot: { digest, byteLength } };
 }
 
