@@ -55,13 +55,19 @@ describe.each([
     const retry = small.during(100, log.appendEntries(["x"], { ...call, timeoutMs: 50 }));
     await expect(retry).rejects.toMatchObject({ outcome: "unknown", ...call });
   });
-});
 
-it("a member without a leader resolves to false, also for a request id of the caller", async () => {
-  const { small, connection, log } = await follower(true);
-  const query = connection.query.bind(connection);
-  vi.spyOn(connection, "query").mockImplementation((question, at, done) =>
-    at === "local" ? query(question, at, done) : () => {},
-  );
-  expect(await small.during(100, log.appendEntries(["x"], { ...call, timeoutMs: 50 }))).toBe(false);
+  it("needs a quorum to resolve to false only after an unknown outcome", async () => {
+    const { small, connection, log } = await follower(isMember);
+    const query = connection.query.bind(connection);
+    vi.spyOn(connection, "query").mockImplementation((question, at, done) =>
+      at === "local" ? query(question, at, done) : () => {},
+    );
+    const append = (requestId: string) =>
+      small.during(100, log.appendEntries(["x"], { requestId, timeoutMs: 50 }));
+    expect(await append("first")).toBe(false);
+    connection.cut();
+    await expect(append("second")).rejects.toMatchObject({ outcome: "unknown" });
+    connection.mend();
+    await expect(append("second")).rejects.toMatchObject({ outcome: "unknown" });
+  });
 });

@@ -12,7 +12,7 @@ import {
 } from "../state/index.ts";
 import type { ProgressState } from "../core/decision.ts";
 import type { CampaignResult, Cancel } from "../net/gateway.ts";
-import { asUnknownOutcome, errorForCall, rejection } from "./call.ts";
+import { asUnknownOutcome, errorForCall, hasUnknownOutcome, rejection } from "./call.ts";
 import { decidedEntries, type DecidedEntry } from "./decided-entries.ts";
 import { LogDecision, type Decision } from "./decision.ts";
 import type { GroupClient } from "./group-client.ts";
@@ -70,6 +70,7 @@ export class LogHandle<S> implements Log<S> {
   readonly #isMember: boolean;
   readonly #onClose: (() => Promise<void>) | undefined;
   #status: Status;
+  #hadUnknownAppend = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: LogHandleOptions<S>) {
@@ -136,7 +137,15 @@ export class LogHandle<S> implements Log<S> {
 
   async appendEntries<V extends Plain<V>>(entries: readonly V[], call?: Call): Promise<boolean> {
     const checked = this.#named(checkCall(call));
-    const bytes = encodeProposal(listOf(entries));
+    try {
+      return await this.#append(encodeProposal(listOf(entries)), checked);
+    } catch (error) {
+      this.#hadUnknownAppend ||= hasUnknownOutcome(error);
+      throw error;
+    }
+  }
+
+  async #append(bytes: Uint8Array, checked: CheckedCall): Promise<boolean> {
     const { clock, closedBecause, gateway, session } = this.#client;
     const isOpen = closedBecause === undefined;
     const leads = isOpen && gateway.status()?.role === "leader";
@@ -153,11 +162,11 @@ export class LogHandle<S> implements Log<S> {
 
   /** Whether a command with the call's request id was applied, or is on its way from this handle. */
   async #isRetry(call: CheckedCall): Promise<boolean> {
-    const { session, questions, gateway } = this.#client;
+    const { session, questions } = this.#client;
     if (call.isFirst === true) return false;
     if (session.isSending(call.requestId)) return true;
-    // A member without a leader must answer at once. Its own state has every call that this handle no longer sends.
-    const at = this.#isMember && gateway.status()?.leader === undefined ? "local" : "linearizable";
+    // Programs rely on a prompt `false` while there is no quorum. So we wait for one only if they have a call to repeat.
+    const at = this.#hadUnknownAppend ? "linearizable" : "local";
     try {
       return (await learn(questions, call.requestId, call, at)).kind !== "unknown";
     } catch (error) {
