@@ -493,6 +493,17 @@ describe("a value that ends", () => {
     expect(values.takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
   });
 
+  test("G13: is not reported again when an earlier write is withdrawn", () => {
+    const agents = three();
+    agents.change("a", "last/gpu0", set(0.5));
+    agents.exchangeAll();
+    agents.change("b", "last/gpu0", { kind: "set", value: 0.7, ttlMs: 1000 });
+    agents.pass(2000);
+    expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
+    agents.pass(2 * hourMs);
+    expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([]);
+  });
+
   test("G13: does not come back when its writer restarts, until that writes it again", () => {
     const agents = three();
     agents.change("a", "last/gpu0", bound);

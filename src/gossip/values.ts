@@ -330,10 +330,11 @@ export class Values {
   #removeSource(key: string, ledger: Ledger): void {
     const joined = this.#joined.get(key);
     if (joined === undefined) return;
+    const hasWon = joined.winner === ledger;
     joined.sources = joined.sources.filter((source) => source !== ledger);
     if (joined.sources.length > 0) this.#joinSources(key, joined);
     else this.#joined.delete(key);
-    if (this.kindOf(key) === (lastKind as Kind)) this.#watchEnd(key);
+    if (hasWon && this.kindOf(key) === (lastKind as Kind)) this.#watchEnd(key);
   }
 
   #joinSources(key: string, joined: MergedState): void {
