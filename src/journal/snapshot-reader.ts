@@ -94,12 +94,13 @@ export type OpenedSnapshot =
   | { readonly kind: "missing" }
   | (Exclude<HeaderFound, { readonly kind: "found" }> & { readonly bytes: number });
 
-/** Opens a file and reads its header. Throws `DiskError` if the disk fails. */
+/** Opens a file and reads its header. Throws `DiskError` if the disk fails. `naming`: a backup's name is free. */
 export function openSnapshotFile(
   disk: Disk,
   name: string,
   checksum: Checksum,
   onClose?: OnClose,
+  naming: "byContent" | "free" = "byContent",
 ): OpenedSnapshot {
   let file: DiskFile;
   try {
@@ -115,9 +116,8 @@ export function openSnapshotFile(
       return bytes.subarray(0, file.read(0, bytes));
     }, checksum);
     if (found.kind !== "found") return { ...found, bytes: file.byteLength() };
-    // A backup may have any name.
     const { group, index } = snapshotOfFile(name) ?? found.snapshot;
-    if (group !== found.snapshot.group || index !== found.snapshot.index)
+    if (naming !== "free" && (group !== found.snapshot.group || index !== found.snapshot.index))
       return { kind: "damaged", bytes: file.byteLength() };
     reader = new SnapshotReader(found.snapshot, file, checksum, onClose);
     return { kind: "found", reader };

@@ -164,3 +164,9 @@ describe("reading", () => {
     expect(await codeOf(() => openBackup(join(folder, "a-folder")))).toBe("DENIED");
   });
 });
+
+test("a backup opens even under the name of another snapshot", () => {
+  path = join(folder, "00000000000001@other.snapshot");
+  write(path, sample());
+  expect(() => openBackup(path).close()).not.toThrow();
+});
