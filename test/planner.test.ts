@@ -7,7 +7,9 @@ import {
   simulatedOpinions,
   simulatedPbft,
 } from "../bench/planner-simulated.ts";
+import { agentId } from "../src/core/ids.ts";
 import { Prng } from "../src/core/prng.ts";
+import { foundersOf } from "../src/driver/group-options.ts";
 import { usualMeasured } from "../src/planner/stakes.ts";
 
 /** The risks measured on `count` random proposals, each of which passes at the planned threshold. */
@@ -41,4 +43,14 @@ test.each<[string, () => Compared]>([
     const isClose = Math.abs(found - predicted) <= predicted * (isRough ? 0.3 : 0.07);
     expect({ figure, predicted, found, isClose }).toMatchObject({ isClose: true });
   }
+});
+
+test("agents found a group with the write quorum that the planner has chosen", () => {
+  const { mechanism, members, threshold } = planned(
+    { deadlineMs: 61 },
+    { ...usualMeasured, roundTripMs: 20 },
+  );
+  const voters = Array.from({ length: members }, (_, at) => agentId(`agent_${at}`));
+  const { quorums } = foundersOf(mechanism, voters, { replicationQuorum: threshold });
+  expect(quorums).toMatchObject({ replicationQuorum: threshold });
 });

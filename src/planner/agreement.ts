@@ -93,8 +93,10 @@ export function logs(stakes: CheckedStakes, measured: Measured, work: LogOperati
   const least = 2 * failures + 1;
   const raft = costed(ordered("raft", least));
   // Extra members pay off only if Raft misses the deadline. Otherwise we cost one Paxos group, to explain its rejection.
-  const most = Math.min(limits.votersMax, raft.p99Ms > stakes.deadlineMs ? Infinity : least + 1);
-  const more = Array.from({ length: Math.max(0, most - least) }, (_, at) => least + at + 1);
+  // One extra member would not help: agents round a write quorum of exactly half up to a majority.
+  const first = least + 2;
+  const most = Math.min(limits.votersMax, raft.p99Ms > stakes.deadlineMs ? Infinity : first);
+  const more = Array.from({ length: Math.max(0, most - first + 1) }, (_, at) => first + at);
   const members = 3 * failures + 1;
   return [
     raft,

@@ -46,7 +46,7 @@ describe("a plan", () => {
   it("takes more members where a deadline is missed for slow messages, which they make up for", () => {
     const far = { roundTripMs: 20, syncMs: 2 };
     const plans = [63, 61, 58.5, 50].map((deadlineMs) => short(plan({ ...load, deadlineMs }, far)));
-    expect(plans).toEqual(["raft 3", "paxos 4 2", "paxos 7 2", "impossible"]);
+    expect(plans).toEqual(["raft 3", "paxos 5 2", "paxos 7 2", "impossible"]);
   });
 
   it.each([
