@@ -61,6 +61,12 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     );
     expect(await whole.end("SIGTERM")).toBe(0);
 
+    const interrupted = await place.run(["recover", "--data", folder, "--force"], AbortSignal.abort());
+    expect([interrupted.code, interrupted.stderr]).toEqual([
+      130,
+      expect.stringContaining("Nothing was changed"),
+    ]);
+
     const looked = (await place.json(["recover", "--data", folder])) as unknown as Shown;
     expect(looked).toMatchObject({ agent: "agent_2", others: [], unasked: [], changed: false });
     expect(looked.groups).toEqual([

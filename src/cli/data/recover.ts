@@ -10,6 +10,7 @@ import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../../fi
 import { clusterFileIfAny, isAgentFolder, writeSingleMemberFile } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
+import { unlessInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { newCommand } from "../options.ts";
 import { groupList } from "../other-groups.ts";
@@ -62,7 +63,7 @@ also the other survivors: quorate init --join, quorate members add.`,
     }
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
-    const answers = await askMembers(options, survivor);
+    const answers = await unlessInterrupted(context.interrupts, askMembers(options, survivor));
     const { others, canDecide } = answers;
     const unasked = [...answers.unasked.keys()];
     const start = agentCommandFor(options.data, survivor);
