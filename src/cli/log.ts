@@ -6,6 +6,7 @@ import { unlessEnded } from "../faces/call.ts";
 import type { LoggedCommand } from "../faces/history.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
+import { interruption } from "./failure.ts";
 import { newCommand, wholeNumber } from "./options.ts";
 import { shownText } from "./input/values.ts";
 
@@ -46,6 +47,8 @@ export function logCommand(context: CommandContext): Command {
       context.result(logged, [lineOf(logged)]);
       await context.printers.out.drained();
     }
+    if (context.interrupts.aborted && follow !== true)
+      throw interruption("Interrupted before the end of the log.", "Continue with --from.");
     if (count === 0 && !context.json) context.printers.err.line("The log has no such commands.");
   });
 }

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { expect, test } from "vitest";
+import { run } from "../../src/cli/program.ts";
 import { Workplace } from "./harness.ts";
 
 test.runIf(process.platform === "linux")(
@@ -119,4 +120,16 @@ test("a task or a token that nobody reads is a failure, and the task comes back"
     expect(unread.stderr).toContain("OUTPUT_LOST");
   }
   expect(await place.json(["queue", "take", "mail"])).toMatchObject({ attempt: 1 });
+});
+
+test("Ctrl-C ends `log` with 130, unless it follows the log", async () => {
+  await using place = new Workplace();
+  await place.serve();
+  await place.json(["put", "k", "v"]);
+  const untilFirstLine = async (...args: string[]): Promise<number> => {
+    const interrupts = new AbortController();
+    const out = { write: () => interrupts.abort() };
+    return run(args, { out, err: out, environment: {} }, interrupts.signal);
+  };
+  expect([await untilFirstLine("log"), await untilFirstLine("log", "--follow")]).toEqual([130, 0]);
 });

@@ -46,3 +46,9 @@ test("scheduled backups wait for a database that is down at their start", async 
   await run(args, { out: { write }, err: { write }, environment: {} }, interrupts.signal);
   expect(printed).toContain("Start it. It is tried again.");
 });
+
+test("a single backup that Ctrl-C prevents is no success", async () => {
+  const quiet = { write: () => {} };
+  const args = ["backup", temporaryFolder(), "--keep", "7", "--data", temporaryFolder()];
+  expect(await run(args, { out: quiet, err: quiet, environment: {} }, AbortSignal.abort())).toBe(130);
+});

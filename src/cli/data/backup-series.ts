@@ -43,7 +43,7 @@ export async function backUpInto(
   let complaint = "";
   let hasBegun = false;
   let dueMs = 0;
-  while (!interrupts.aborted) {
+  do {
     try {
       // oxlint-disable-next-line no-await-in-loop -- one backup after the other
       const { name, backUpTo } = await find();
@@ -72,7 +72,7 @@ export async function backUpInto(
     }
     // oxlint-disable-next-line no-await-in-loop -- until the next one
     await untilClock(dueMs, interrupts);
-  }
+  } while (!interrupts.aborted);
 }
 
 /** The files of one group in a folder, named after the time at which each was begun. No other file is touched. */
