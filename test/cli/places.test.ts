@@ -3,6 +3,8 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 
+import { run } from "../../src/cli/program.ts";
+import { FolderLock } from "../../src/files/folder-lock.ts";
 import { connect } from "../../src/index.ts";
 import { temporaryFolder } from "../support/runtime.ts";
 import { Workplace } from "./harness.ts";
@@ -58,6 +60,21 @@ describe("which agents a command uses", { timeout: 60_000 }, () => {
     const empty = await place.runProcess(["get", "model"], "", { QUORATE_DATA: "" });
     expect(empty.stderr).toContain("There are no agents here");
   });
+
+  test.each(["other", "other/a"])(
+    "if %s is in use, the hint stops no agents of another folder",
+    async (used) => {
+      await using place = new Workplace();
+      await place.json(["init", "a=127.0.0.1:7400", "--data", "other"]);
+      const lock = await FolderLock.acquire(used);
+      let printed = "";
+      const out = { write: (text: string) => (printed += text) };
+      const args = ["up", "--fresh", "--yes", "--data", "other"];
+      await run(args, { out, err: out, environment: {} }, new AbortController().signal);
+      lock.release();
+      expect(printed).toContain("quorate down --data other");
+    },
+  );
 
   test("if none runs, the hint names the right start command, also for a folder with a space", async () => {
     await using place = new Workplace();

@@ -245,7 +245,9 @@ class UpPrinter {
     return [
       ...(lost === undefined
         ? []
-        : [`${lost.id} has lost data. Leave it stopped, and see: npx quorate journal check`]),
+        : [
+            `${lost.id} has lost data. Leave it stopped, and see: npx quorate journal check${dataHint(folder)}`,
+          ]),
       ...(other === undefined
         ? []
         : [
@@ -262,8 +264,8 @@ class UpPrinter {
     const stopping = cluster.agents.some(({ isOurs }) => isOurs) ? "Stopping, except for" : "Still running:";
     this.#context.printers.out.line(
       others === ""
-        ? `Stopping. The data stays in ${folder}; quorate up continues from it.`
-        : `${stopping} ${others}. quorate down stops all.`,
+        ? `Stopping. The data stays in ${folder}; quorate up${dataHint(folder)} continues from it.`
+        : `${stopping} ${others}. quorate down${dataHint(folder)} stops all.`,
     );
   }
 

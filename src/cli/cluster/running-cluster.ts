@@ -16,6 +16,7 @@ import { emptyName, isVacant } from "../../files/new-folder.ts";
 import { votersAfterChanges } from "../../files/peer-keys.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
+import { dataHint } from "../places.ts";
 import { type Tell, withProgress } from "../terminal/progress.ts";
 import { counted } from "../../platform/numbers.ts";
 import {
@@ -180,7 +181,7 @@ async function lockClusterFolder(folder: string): Promise<FolderLock> {
     throw notDone(
       "DATA_LOCKED",
       `The agents of ${folder} are already running${holder === undefined ? "" : `, started by process ${holder.pid}`}.`,
-      "See `quorate status`, or stop them with `quorate down`.",
+      `See \`quorate status${dataHint(folder)}\`, or stop them with \`quorate down${dataHint(folder)}\`.`,
       error,
     );
   }
@@ -298,7 +299,11 @@ async function requireStopped(dataFolders: readonly string[]): Promise<void> {
     // oxlint-disable-next-line no-await-in-loop -- only a few small files
     const pid = existsSync(dataFolder) ? await lockHolder(dataFolder) : undefined;
     if (pid === undefined) continue;
-    throw refusal("DATA_LOCKED", `${basename(dataFolder)} runs as process ${pid}.`, "Stop it: quorate down.");
+    throw refusal(
+      "DATA_LOCKED",
+      `${basename(dataFolder)} runs as process ${pid}.`,
+      `Stop it: quorate down${dataHint(dirname(dataFolder))}`,
+    );
   }
 }
 
