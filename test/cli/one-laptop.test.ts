@@ -141,7 +141,11 @@ describe("agents in the background", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "2");
     expect(pids).toHaveLength(2);
-    const detached = await place.run(["up", "-d"]);
+    const [detached, other] = await Promise.all([
+      place.run(["up", "-d"]),
+      place.run(["up", "-d", "--mechanism", "pbft", "--port", "7400"]),
+    ]);
+    expect([other.code, other.stderr]).toEqual([0, expect.stringMatching(/--port.*decide by raft/s)]);
     expect(detached).toMatchObject({ code: 0, stderr: "" });
     expect(detached.stdout).toContain(`run already, as long as process ${up.pid} does`);
     // The agent stops cleanly, as up itself would have stopped it.

@@ -4,7 +4,13 @@ import { LockHolder, lockHolder } from "../../files/folder-lock.ts";
 import { awaitLeader, servingLeader } from "./await-leader.ts";
 import type { AgentProcess } from "../cluster/agent-process.ts";
 import { readClusterFolder } from "../cluster/cluster-folder.ts";
-import { type ClusterOptions, movedAside, namingOldData, runCluster } from "../cluster/running-cluster.ts";
+import {
+  type ClusterOptions,
+  movedAside,
+  namingOldData,
+  noteUnmetOptions,
+  runCluster,
+} from "../cluster/running-cluster.ts";
 import type { CommandContext } from "../context.ts";
 import { dataHint } from "../places.ts";
 
@@ -42,8 +48,9 @@ export async function upDetached(context: CommandContext, options: ClusterOption
     // oxlint-disable-next-line no-await-in-loop -- the same
     if (starter === undefined || (await starter.endsWithin(letGoMsMax, context.interrupts))) continue;
     // It still runs, so it is a `quorate up` in the foreground.
-    if (found !== undefined)
-      return tellServed(context, folder, { leader: found.leader, started: [], movedTo: undefined });
+    if (found === undefined) continue;
+    noteUnmetOptions(context, options);
+    return tellServed(context, folder, { leader: found.leader, started: [], movedTo: undefined });
   }
 }
 

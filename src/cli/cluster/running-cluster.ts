@@ -229,15 +229,9 @@ async function placesToStart(
   options: ClusterOptions,
   before: readonly AgentFolder[] | undefined,
 ): Promise<readonly AgentFolder[]> {
-  const { folder, agents, firstPort } = options;
+  const { folder, firstPort } = options;
   if (before === undefined) return readClusterFolder(folder) ?? [];
-  if (agents !== undefined && agents !== before.length) {
-    throw refusal(
-      "DATA_EXISTS",
-      `${folder} holds ${counted(before.length, "agent")}, not ${agents}.`,
-      "Leave out --agents to continue with them; to add more: quorate members add. For another cluster, name another folder: --data <folder>.",
-    );
-  }
+  requireCount(options, before);
   requireChoice(options, before);
   if (firstPort !== undefined && !hasPorts(before, firstPort)) {
     await requireStopped(before.map(({ dataFolder }) => dataFolder));
@@ -264,6 +258,30 @@ function quorumAmong(places: readonly AgentFolder[]): AgentsNeeded {
 function foundingFile(places: readonly AgentFolder[]): ClusterFile | undefined {
   const files = places.flatMap(({ file }) => file ?? []);
   return files.find(({ joining }) => joining !== true) ?? files[0];
+}
+
+/** For agents that another `up` runs. These are notes and no errors, because scripts may rely on the exit code 0. */
+export function noteUnmetOptions(context: CommandContext, options: ClusterOptions): void {
+  const { folder, firstPort } = options;
+  const places = readClusterFolder(folder) ?? [];
+  if (firstPort !== undefined && !hasPorts(places, firstPort))
+    context.note("--port has no effect while they run.");
+  try {
+    requireCount(options, places);
+    requireChoice(options, places);
+  } catch (error) {
+    context.note(failureFrom(error).message);
+  }
+}
+
+function requireCount({ folder, agents }: ClusterOptions, places: readonly AgentFolder[]): void {
+  if (agents !== undefined && agents !== places.length) {
+    throw refusal(
+      "DATA_EXISTS",
+      `${folder} holds ${counted(places.length, "agent")}, not ${agents}.`,
+      "Leave out --agents to continue with them; to add more: quorate members add. For another cluster, name another folder: --data <folder>.",
+    );
+  }
 }
 
 /** Throws `DATA_EXISTS` if the agents decide differently than requested. */
