@@ -89,13 +89,20 @@ export class CommandContext {
 
   /** Prints a result: JSON for programs, or lines for people. */
   result(value: object, lines: readonly string[]): void {
-    const { out, err } = this.printers;
-    const notes = this.#notes.splice(0);
+    const { out } = this.printers;
     if (this.json) {
+      const notes = this.#notes.splice(0);
       out.line(JSON.stringify(notes.length === 0 ? value : { ...value, note: notes.join(" ") }));
       return;
     }
     for (const line of lines) out.line(line);
-    for (const note of notes) err.line(`${err.paint("yellow", "!")} ${note}`);
+    this.printNotes();
+  }
+
+  /** Prints the pending notes on stderr, for people only. */
+  printNotes(): void {
+    if (this.json) return;
+    const { err } = this.printers;
+    for (const note of this.#notes.splice(0)) err.line(`${err.paint("yellow", "!")} ${note}`);
   }
 }

@@ -219,3 +219,13 @@ describe.each([
     ]);
   });
 });
+
+test("a printed certificate comes with the warning that today's keys reject it", async () => {
+  await using place = new Workplace();
+  await place.serve();
+  await place.json(["vote", "open", "merge", "Merge?", "--voters", "ann", "--signed"]);
+  await place.json(["vote", "cast", "merge", "yes", "--as", "ann"]);
+  await place.json(["attest", "key", "ann.key", "--as", "ann"]);
+  for (const out of [["--out", "merge.cert"], []])
+    expect((await place.run(["vote", "record", "merge", ...out])).stderr).toContain("Against today's keys");
+});

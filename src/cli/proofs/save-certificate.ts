@@ -93,6 +93,7 @@ export async function saveCertificate(
     );
   if (saveFile(bytes, options, context))
     context.result({ file: options.out, ...verdict }, [`${options.out}:`, ...proofLines(verdict)]);
+  else context.printNotes();
 }
 
 async function fromEachAgent(
