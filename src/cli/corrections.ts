@@ -3,6 +3,7 @@ import { type Command, CommanderError } from "commander";
 
 import { nearest } from "../core/nearest.ts";
 import { usageFailure } from "./failure.ts";
+import { unknownSubcommand } from "./options.ts";
 
 /** Commands of other programs, and their equivalents here. */
 const foreignCommands: Readonly<Record<string, string>> = {
@@ -36,6 +37,8 @@ export function corrected(error: unknown, program: Command, argv: readonly strin
   if (!(error instanceof CommanderError)) return undefined;
   const [, word = ""] = /'([^'=]*)/.exec(error.message) ?? [];
   if (error.code === "commander.unknownCommand") {
+    const parent = program.commands.find((one) => one.name() === program.args[0]);
+    if (parent !== undefined) return unknownSubcommand(parent, word);
     const command = meant(word, program.commands.flatMap(namesOf), foreignCommands);
     return usageFailure(
       `Unknown command '${word}'.`,

@@ -101,14 +101,19 @@ export function withCommands(
   for (const other of others) command.addCommand(other);
   return command.hook("preSubcommand", (given: Command) => {
     const [word = ""] = given.args;
-    const names = given.commands.map((inner) => inner.name());
-    if (word === "" || word.startsWith("-") || names.includes(word)) return;
-    const meant = nearest(word, names);
-    throw usageFailure(
-      `There is no command '${given.name()} ${word}'.`,
-      `${meant === undefined ? "" : `Did you mean ${meant}? `}There are: ${names.join(", ")}.`,
-    );
+    const isKnown = given.commands.some((inner) => inner.name() === word);
+    if (word !== "" && !word.startsWith("-") && !isKnown) throw unknownSubcommand(given, word);
   });
+}
+
+/** Suggests the nearest subcommand, and lists all. */
+export function unknownSubcommand(parent: Command, word: string): Error {
+  const names = parent.commands.map((inner) => inner.name());
+  const meant = nearest(word, names);
+  return usageFailure(
+    `There is no command '${parent.name()} ${word}'.`,
+    `${meant === undefined ? "" : `Did you mean ${meant}? `}There are: ${names.join(", ")}.`,
+  );
 }
 
 /** Adds the options that say which agents to talk to, and for how long. */

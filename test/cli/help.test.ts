@@ -181,6 +181,7 @@ describe("a wrong command line", () => {
       "no command 'queue enqeue'",
       "Did you mean enqueue?",
     ],
+    ["the same without a default", ["attest", "verfy"], "no command 'attest verfy'", "Did you mean verify?"],
     ["an option before its command", ["--data=d", "ls"], "--data comes before", "after ls"],
     ["the same for a subcommand", ["gates", "--timeout", "3s", "approve", "g"], "--timeout", "after approve"],
     ["a value that is also a subcommand", ["members", "--timeout", "list"], "like 500ms", "--help"],
