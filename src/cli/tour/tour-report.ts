@@ -61,7 +61,7 @@ export class TourReport {
     if (!this.#context.json) this.#printer.line(text);
   }
 
-  /** Removes a temporary line and restores the cursor. */
+  /** Removes a temporary line. */
   end(): void {
     this.#live.erase();
   }
