@@ -7,27 +7,11 @@ import { limits } from "../core/limits.ts";
 import { QuorateError } from "../core/errors.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { defineMachine } from "../state/index.ts";
-import { createConsensus, type ConsensusOptions as Options } from "./create-consensus.ts";
+import { createConsensus } from "./create-consensus.ts";
 import { map } from "../faces/state-kinds.ts";
-import type { Group, Log } from "../faces/types.ts";
+import { abc, closeAll, keep } from "./test-abc.ts";
 
-const opened = new Set<Group>();
-
-afterEach(async () => {
-  const closing = [...opened].map((group) => group.close());
-  opened.clear();
-  await Promise.all(closing);
-});
-
-/** A group of members a, b, c in a network of its own, closed after the test. */
-function abc(network: MemoryNetwork = new MemoryNetwork(), options: Options = {}): Log {
-  return keep(createConsensus("raft", "a", ["b", "c"], { network, ...options }) as Log);
-}
-
-function keep<G extends Group>(group: G): G {
-  opened.add(group);
-  return group;
-}
+afterEach(closeAll);
 
 function errorOf(action: () => unknown): QuorateError {
   try {
@@ -37,13 +21,6 @@ function errorOf(action: () => unknown): QuorateError {
     throw error;
   }
   throw new Error("it did not throw, and should have");
-}
-
-/** The leader, once there is one. */
-async function leaderOf(group: Log): Promise<Log> {
-  await group.ready();
-  for await (const { leader } of group.watch()) if (leader !== undefined) return keep(group.peer(leader));
-  throw new Error("the watch ended");
 }
 
 describe("one name, one group", () => {
@@ -179,85 +156,6 @@ describe("elections", () => {
     const error = await rejectionOf(a.propose(1, { timeoutMs: 700 }));
     expect(error.code).toBe("NO_QUORUM");
     expect(error.outcome).toBe("notDone");
-  });
-});
-
-describe("appendEntries: all or none", () => {
-  test("resolves to false if this agent does not lead, and appends nothing", async () => {
-    const a = abc();
-    const leader = await leaderOf(a);
-    const follower = keep(leader.peer(leader.status().self === "a" ? "b" : "a"));
-    expect(await follower.appendEntries(["no"])).toBe(false);
-    await leader.propose("end");
-    const values: unknown[] = [];
-    for await (const { value } of leader.entries()) {
-      values.push(value);
-      if (value === "end") break;
-    }
-    expect(values).toEqual(["end"]);
-  });
-
-  test("gives all entries of a call the same index; learnDecision finds them by its request id", async () => {
-    const leader = await leaderOf(abc());
-    expect(await leader.appendEntries(["x", "y"], { requestId: "both" })).toBe(true);
-    expect(await leader.appendEntries(["x", "y"], { requestId: "both" })).toBe(true);
-    await leader.propose("end");
-    const found: [unknown, number][] = [];
-    for await (const { value, index, proposer } of leader.entries()) {
-      if (value === "end") break;
-      found.push([value, index]);
-      expect(proposer).toBe(leader.status().self);
-    }
-    expect(found.map(([value]) => value)).toEqual(["x", "y"]);
-    expect(found[0]?.[1]).toBe(found[1]?.[1]);
-    expect(await leader.learnDecision("both")).toEqual(["x", "y"]);
-  });
-
-  test("pitfall 27: an unknown outcome has a request id for a retry, and the retry appends nothing twice", async () => {
-    const network = new MemoryNetwork();
-    const leader = await leaderOf(abc(network));
-    const [self = "", ...others] = [leader.status().self, ...leader.status().members].filter(
-      (id, place, all) => all.indexOf(id) === place,
-    );
-    await leader.propose("first");
-    for (const other of others) network.setConnected(self, other, false);
-    const error = await rejectionOf(leader.appendEntries(["once"], { timeoutMs: 600 }));
-    expect(error.outcome).toBe("unknown");
-    expect(error.requestId).toBeDefined();
-    for (const other of others) network.setConnected(self, other, true);
-    await leader.ready();
-    const now = await leaderOf(leader);
-    const { requestId } = error;
-    expect(await now.appendEntries(["once"], { requestId })).toBe(true);
-    await now.propose("end");
-    const values: unknown[] = [];
-    for await (const { value } of now.entries()) {
-      values.push(value);
-      if (value === "end") break;
-    }
-    expect(values).toEqual(["first", "once", "end"]);
-  });
-
-  test("a retry gets the first answer, although the agent no longer leads", async () => {
-    const former = await leaderOf(abc());
-    const call = { requestId: "once" };
-    await former.appendEntries(["x"], call);
-    await former.transferLeadership();
-    expect(await former.appendEntries(["x"], call)).toBe(true);
-    await expect(former.appendEntries(["y"], call)).rejects.toMatchObject({ code: "REJECTED" });
-    expect(await former.appendEntries(["y"], { requestId: "new" })).toBe(false);
-    expect(await former.learnDecision("new")).toBeUndefined();
-  });
-
-  test("with an empty list, it resolves to whether this agent leads", async () => {
-    const leader = await leaderOf(abc());
-    expect(await leader.appendEntries([])).toBe(true);
-  });
-
-  test("a value that is not plain data is BAD_VALUE", async () => {
-    const leader = await leaderOf(abc());
-    const error = await rejectionOf(leader.appendEntries([new Date() as never]));
-    expect(error).toMatchObject({ code: "BAD_VALUE", outcome: "notDone" });
   });
 });
 

@@ -155,7 +155,7 @@ export const stateBugs = [
     text: 'return this.place !== "retrying" && this.neverAppended && !this.isRepeat ? "notDone" : "unknown";',
     becomes: 'return "notDone";',
     unseen: "simulated clients are not the real one",
-    test: "src/api/create-consensus.test.ts",
+    test: "src/api/append-entries.test.ts",
     title: "pitfall 27: an unknown outcome has a request id for a retry, and the retry appends nothing twice",
   },
   {
