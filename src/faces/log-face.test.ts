@@ -56,7 +56,7 @@ describe.each([
     await expect(retry).rejects.toMatchObject({ outcome: "unknown", ...call });
   });
 
-  it("needs a quorum to resolve to false only after an unknown outcome", async () => {
+  it("needs a quorum to resolve to false only if its id may have had an unknown outcome", async () => {
     const { small, connection, log } = await follower(isMember);
     const query = connection.query.bind(connection);
     vi.spyOn(connection, "query").mockImplementation((question, at, done) =>
@@ -69,5 +69,13 @@ describe.each([
     await expect(append("second")).rejects.toMatchObject({ outcome: "unknown" });
     connection.mend();
     await expect(append("second")).rejects.toMatchObject({ outcome: "unknown" });
+    expect(await append("third")).toBe(false);
+
+    connection.cut();
+    const ids = Array.from({ length: 1000 }, (_, number) => `more-${number}`);
+    const appends = ids.map((requestId) => log.appendEntries(["x"], { requestId, timeoutMs: 50 }));
+    await small.during(100, Promise.allSettled(appends));
+    connection.mend();
+    await expect(append(ids.at(-1)!)).rejects.toMatchObject({ outcome: "unknown" });
   });
 });

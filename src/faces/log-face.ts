@@ -58,6 +58,8 @@ export interface LogHandleOptions<S> {
 /** Name of the state machine that holds plain proposed values. Every group has it. */
 const proposalsMachine = "";
 
+const appendsInDoubtMax = 1000;
+
 const checkWatch = checker("watch", "{ signal }", {
   signal: checkSignal,
 } satisfies Checks<WatchStatusOptions>);
@@ -69,8 +71,9 @@ export class LogHandle<S> implements Log<S> {
   readonly #peer: ((id: string) => LogHandle<S>) | undefined;
   readonly #isMember: boolean;
   readonly #onClose: (() => Promise<void>) | undefined;
+  /** Request ids of appends with an unknown outcome. Once it is full, every id counts as one. */
+  readonly #appendsInDoubt = new Set<string>();
   #status: Status;
-  #hadUnknownAppend = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: LogHandleOptions<S>) {
@@ -140,7 +143,7 @@ export class LogHandle<S> implements Log<S> {
     try {
       return await this.#append(encodeProposal(listOf(entries)), checked);
     } catch (error) {
-      this.#hadUnknownAppend ||= hasUnknownOutcome(error);
+      if (hasUnknownOutcome(error) && !this.#isInDoubt(checked)) this.#appendsInDoubt.add(checked.requestId);
       throw error;
     }
   }
@@ -165,14 +168,18 @@ export class LogHandle<S> implements Log<S> {
     const { session, questions } = this.#client;
     if (call.isFirst === true) return false;
     if (session.isSending(call.requestId)) return true;
-    // Programs rely on a prompt `false` while there is no quorum. So we wait for one only if they have a call to repeat.
-    const at = this.#hadUnknownAppend ? "linearizable" : "local";
+    // Programs rely on a prompt `false` while there is no quorum. So we wait for one only if they repeat a call.
+    const at = this.#isInDoubt(call) ? "linearizable" : "local";
     try {
       return (await learn(questions, call.requestId, call, at)).kind !== "unknown";
     } catch (error) {
       const unknown = asUnknownOutcome(error, "Call again with the same request id.") as QuorateError;
       throw errorForCall(unknown, "unknown", call.requestId);
     }
+  }
+
+  #isInDoubt({ requestId }: CheckedCall): boolean {
+    return this.#appendsInDoubt.has(requestId) || this.#appendsInDoubt.size === appendsInDoubtMax;
   }
 
   async changeMembers(members: MemberRoles, options?: MemberOptions): Promise<void> {

@@ -83,6 +83,7 @@ export class PendingCommand extends Waiter {
   settled = false;
   /** Its size counts in the `SendBudget`. */
   isCharged = false;
+  #isFiller = false;
   readonly #owner: CommandOwner;
   readonly #resolve: Resolve = newResolve;
   readonly #reject: Reject = newReject;
@@ -108,9 +109,9 @@ export class PendingCommand extends Waiter {
     return !this.outstanding && !this.mayBeAppended;
   }
 
-  /** In the window, it is resent whichever agent leads, unless a filler, which is shorter, has replaced its entry. */
+  /** In the window, it is resent whichever agent leads, unless a filler has replaced it. */
   get willBeApplied(): boolean {
-    return !this.isForLeaderOnly && this.entry.length === this.byteLength;
+    return !this.isForLeaderOnly && !this.#isFiller;
   }
 
   /** What a caller that leaves now can know. */
@@ -132,6 +133,13 @@ export class PendingCommand extends Waiter {
   /** A caller that still waits wants to observe its progress. */
   get isTracked(): boolean {
     return this.command.progressed !== undefined && !this.settled;
+  }
+
+  /** Replaces the entry by one without effect. */
+  becomeFiller(entry: Uint8Array): void {
+    this.entry = entry;
+    this.needsHeader = true;
+    this.#isFiller = true;
   }
 
   /** Prepares it to be sent in another session. */

@@ -294,8 +294,7 @@ export class SessionClient implements CommandOwner {
    */
   #abandon(pending: PendingCommand): void {
     this.#budget.release(pending, this.#clock);
-    pending.entry = this.#encoder.filler();
-    pending.needsHeader = true;
+    pending.becomeFiller(this.#encoder.filler());
     for (;;) {
       const last = this.#window.get(this.#window.next - 1);
       if (last === undefined || !last.settled || !last.neverAppended || !last.needsHeader) break;
