@@ -42,23 +42,10 @@ export function ifAllowed<Kind extends GuardedRequest>(
 ): Cancel | undefined {
   if (whyRequestDenied(hub.access, client, kind, question) === undefined) return begin();
   // The right may have been granted a moment ago, through another agent.
-  return afterCatchUp(hub, () => {
+  return hub.catchUp(() => {
     const why = whyRequestDenied(hub.access, client, kind, question);
     if (why === undefined) return begin();
     deny(why);
     return undefined;
   });
-}
-
-/** Like `hub.catchUp`, but returns a function that cancels the wait, or what `begin` has started. */
-export function afterCatchUp(hub: GroupHub, begin: (isCurrent: boolean) => Cancel | undefined): Cancel {
-  let isCancelled = false;
-  let cancel: Cancel | undefined;
-  hub.catchUp((isCurrent) => {
-    if (!isCancelled) cancel = begin(isCurrent);
-  });
-  return () => {
-    isCancelled = true;
-    cancel?.();
-  };
 }

@@ -375,9 +375,20 @@ export class GroupHub implements GroupObserver {
     return true;
   }
 
-  /** A read barrier: calls back once this agent has applied all acknowledged writes, or with false if it can't be sure. */
-  catchUp(done: (isCurrent: boolean) => void): void {
-    this.query(anyQuestion, "linearizable", ({ kind }) => done(kind === "reply"));
+  /**
+   * A read barrier: calls back once this agent has applied all acknowledged writes, or with false if it can't be sure.
+   * Returns a function that cancels the wait, or what `done` has started.
+   */
+  catchUp(done: (isCurrent: boolean) => Cancel | void): Cancel {
+    let isCancelled = false;
+    let cancel: Cancel | void;
+    this.query(anyQuestion, "linearizable", ({ kind }) => {
+      if (!isCancelled) cancel = done(kind === "reply");
+    });
+    return () => {
+      isCancelled = true;
+      cancel?.();
+    };
   }
 
   /** Like `catchUp`, but false after `timeoutMs`. A pbft group without a quorum may never answer. */

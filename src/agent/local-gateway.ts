@@ -18,7 +18,7 @@ import {
 } from "../net/gateway.ts";
 import { AskingGateway, type Results } from "../net/asking-gateway.ts";
 import type { HubRequest, Questions } from "../net/requests.ts";
-import { afterCatchUp, answers, ifAllowed, type RequestHandler } from "./answers.ts";
+import { answers, ifAllowed, type RequestHandler } from "./answers.ts";
 import type { GroupHub } from "./group-hub.ts";
 import type { Subscriber } from "./subscribers.ts";
 import { type ClientId, clientIds } from "../state/access.ts";
@@ -85,7 +85,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
       };
       if (this.client === clientIds.agent) return begin();
       // The leader sees the order as this agent's own, so we must check it against current roles.
-      return afterCatchUp(this.#hub, (isCurrent) => {
+      return this.#hub.catchUp((isCurrent) => {
         if (isCurrent)
           return ifAllowed(this.#hub, this.client, "order", order, begin, (why) => settle(denial(why)));
         settle({ kind: "notLeader" });

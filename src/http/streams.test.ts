@@ -173,7 +173,7 @@ test("the id of another cluster is refused, even if this log has reached its ind
 });
 
 test("a stream resumes after its timeout if the group can't tell where its log ends", async () => {
-  const silent = vi.spyOn(GroupHub.prototype, "catchUp").mockImplementation(() => {});
+  const silent = vi.spyOn(GroupHub.prototype, "catchUp").mockReturnValue(() => {});
   onTestFinished(() => silent.mockRestore());
   const headers = { accept: "text/event-stream", "last-event-id": "1000000" };
   const { status, body } = await fetch(`${agent.url}/v1/map?timeout=50ms`, { headers });
@@ -182,7 +182,9 @@ test("a stream resumes after its timeout if the group can't tell where its log e
 });
 
 test("an id beyond the log ends the stream once the group has a leader", async () => {
-  const leaderless = vi.spyOn(GroupHub.prototype, "catchUp").mockImplementationOnce((done) => done(false));
+  const leaderless = vi
+    .spyOn(GroupHub.prototype, "catchUp")
+    .mockImplementationOnce((done) => done(false) ?? (() => {}));
   onTestFinished(() => leaderless.mockRestore());
   const headers = { accept: "text/event-stream", "last-event-id": "1000000" };
   const response = await fetch(`${agent.url}/v1/map`, { headers, signal: AbortSignal.timeout(3000) });
