@@ -14,8 +14,8 @@ import type { Writer } from "../database/writer.ts";
 import { journalFolderOf, readIdentity, snapshotFolderOf } from "../files/data-folder.ts";
 import { NodeDisk } from "../files/node-disk.ts";
 import { recoverJournal } from "../journal/recovery.ts";
-import { type SnapshotFileName, snapshotFileName, snapshotOfFile } from "../journal/snapshot-format.ts";
-import { openSnapshotFile } from "../journal/snapshot-reader.ts";
+import { type SnapshotFileName, snapshotOfFile } from "../journal/snapshot-format.ts";
+import { openSnapshot } from "../journal/snapshot-reader.ts";
 import { checksum } from "../platform/checksum.ts";
 import { type MakeGroup, WarmGroup } from "./warm-group.ts";
 
@@ -165,7 +165,7 @@ export class Standby implements Disposable {
     if (snapshot === undefined || snapshot <= (known?.base ?? 0)) return known ?? this.#begin(name, cluster);
     const disk = new NodeDisk(snapshotFolderOf(this.copy.path), "read");
     try {
-      const found = openSnapshotFile(disk, snapshotFileName(name, snapshot, "whole"), checksum);
+      const found = openSnapshot(disk, { group: name, index: snapshot, kind: "whole" }, checksum);
       // It has no header if it was deleted while we loaded it. A newer one follows.
       if (found.kind !== "found") return known ?? this.#begin(name, cluster);
       if (known?.adopt(found.reader.snapshot) === true) return known;

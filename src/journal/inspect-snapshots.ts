@@ -4,8 +4,8 @@ import { MalformedError } from "../core/errors.ts";
 import type { GroupName, LogIndex } from "../core/ids.ts";
 import type { Steps } from "../core/steps.ts";
 import type { Disk } from "./disk.ts";
-import { snapshotOfFile } from "./snapshot-format.ts";
-import { openSnapshotFile } from "./snapshot-reader.ts";
+import { snapshotOfFile, type SnapshotFileName } from "./snapshot-format.ts";
+import { openSnapshot } from "./snapshot-reader.ts";
 
 export interface SnapshotReport {
   readonly name: string;
@@ -24,7 +24,7 @@ export function* inspectingSnapshots(disk: Disk, checksum: Checksum): Steps<Snap
     const file = snapshotOfFile(name);
     if (file === undefined) continue;
     const { group, index, kind } = file;
-    const { bytes, state } = yield* inspectingFile(disk, name, checksum);
+    const { bytes, state } = yield* inspectingFile(disk, file, checksum);
     reports.push({ name, group, index, bytes, state: kind === "whole" ? state : "unfinished" });
   }
   return reports.sort((a, b) => (a.group === b.group ? a.index - b.index : a.group < b.group ? -1 : 1));
@@ -32,10 +32,10 @@ export function* inspectingSnapshots(disk: Disk, checksum: Checksum): Steps<Snap
 
 function* inspectingFile(
   disk: Disk,
-  name: string,
+  file: SnapshotFileName,
   checksum: Checksum,
 ): Steps<Pick<SnapshotReport, "bytes" | "state">> {
-  const found = openSnapshotFile(disk, name, checksum);
+  const found = openSnapshot(disk, file, checksum);
   if (found.kind === "missing") return { bytes: 0, state: "unfinished" };
   if (found.kind !== "found") return { bytes: found.bytes, state: found.kind };
   const { reader } = found;

@@ -9,9 +9,10 @@ import {
   PieceFormat,
   pieceHeadBytes,
   pieceLength,
-  snapshotOfFile,
+  snapshotFileName,
   type FiledSnapshot,
   type HeaderFound,
+  type SnapshotFileName,
 } from "./snapshot-format.ts";
 
 /** A piece of a snapshot whose checksum is right. */
@@ -94,13 +95,30 @@ export type OpenedSnapshot =
   | { readonly kind: "missing" }
   | (Exclude<HeaderFound, { readonly kind: "found" }> & { readonly bytes: number });
 
-/** Opens a file and reads its header. Throws `DiskError` if the disk fails. `naming`: a backup's name is free. */
+/** Opens a snapshot of a data folder, whose header must agree with its name. */
+export function openSnapshot(
+  disk: Disk,
+  { group, index, kind }: SnapshotFileName,
+  checksum: Checksum,
+  onClose?: OnClose,
+): OpenedSnapshot {
+  const found = openSnapshotFile(disk, snapshotFileName(group, index, kind), checksum, onClose);
+  if (found.kind !== "found") return found;
+  const { reader } = found;
+  if (reader.snapshot.group === group && reader.snapshot.index === index) return found;
+  try {
+    return { kind: "damaged", bytes: reader.file.byteLength() };
+  } finally {
+    reader.close();
+  }
+}
+
+/** Opens a file of any name and reads its header. Throws `DiskError` if the disk fails. */
 export function openSnapshotFile(
   disk: Disk,
   name: string,
   checksum: Checksum,
   onClose?: OnClose,
-  naming: "byContent" | "free" = "byContent",
 ): OpenedSnapshot {
   let file: DiskFile;
   try {
@@ -116,9 +134,6 @@ export function openSnapshotFile(
       return bytes.subarray(0, file.read(0, bytes));
     }, checksum);
     if (found.kind !== "found") return { ...found, bytes: file.byteLength() };
-    const { group, index } = snapshotOfFile(name) ?? found.snapshot;
-    if (naming !== "free" && (group !== found.snapshot.group || index !== found.snapshot.index))
-      return { kind: "damaged", bytes: file.byteLength() };
     reader = new SnapshotReader(found.snapshot, file, checksum, onClose);
     return { kind: "found", reader };
   } finally {

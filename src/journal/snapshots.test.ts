@@ -207,6 +207,17 @@ describe("without free space", () => {
     }
   });
 
+  it("J27: a snapshot that can't be deleted stays until the next attempt", () => {
+    const stage = new SnapshotStage();
+    stage.take(nameOf(3), stateBytes(3, 200));
+    stage.disk.failOperation(stage.disk.operations + 1, "full");
+    stage.store.keepOnly(main, new Set());
+    stage.clock.run();
+    expect([stage.failures, stage.indices()]).toEqual([[], [3]]);
+    stage.store.keepOnly(main, new Set());
+    expect(stage.indices()).toEqual([]);
+  });
+
   it("J25: a snapshot of a state that can't be written is abandoned, too", () => {
     const stage = new SnapshotStage();
     const results: TakeResult[] = [];

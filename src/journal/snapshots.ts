@@ -7,13 +7,12 @@ import { Arrival } from "./arrival.ts";
 import { isDiskFull, type Disk } from "./disk.ts";
 import { Drafts } from "./draft.ts";
 import {
-  snapshotFileName,
   snapshotOfFile,
   type FiledSnapshot,
   type SnapshotFileName,
   type SnapshotName,
 } from "./snapshot-format.ts";
-import { openSnapshotFile, type OpenedSnapshot, type SnapshotReader } from "./snapshot-reader.ts";
+import { openSnapshot, type OpenedSnapshot, type SnapshotReader } from "./snapshot-reader.ts";
 import { SnapshotWriter, type TakeResult } from "./snapshot-writer.ts";
 
 export interface SnapshotStoreOptions {
@@ -87,7 +86,7 @@ export class SnapshotStore {
   /** Throws `DiskError` if the disk fails. */
   read(group: GroupName, index: LogIndex): SnapshotFound {
     const { disk, checksum } = this.#o;
-    const found = openSnapshotFile(disk, snapshotFileName(group, index, "whole"), checksum, (closed) =>
+    const found = openSnapshot(disk, { group, index, kind: "whole" }, checksum, (closed) =>
       this.#readers.delete(closed),
     );
     if (found.kind !== "found") return found;
@@ -106,7 +105,8 @@ export class SnapshotStore {
       kind === "whole" ? !indices.has(index) : kind === "arriving" && index < Math.min(...indices);
     this.#attempt(
       () => this.#removeAll((file) => file.group === group && isUnneeded(file)),
-      (error) => this.#fail(error),
+      // A copy-on-write file system needs space even to delete. The next call tries again.
+      () => {},
     );
   }
 

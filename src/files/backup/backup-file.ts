@@ -24,7 +24,7 @@ export function openBackup(path: string): SnapshotReader {
   try {
     if (!isPresent(at)) throw missing(path);
     disk = new NodeDisk(dirname(at), "read");
-    const found = openSnapshotFile(disk, basename(at), checksum, () => disk?.close(), "free");
+    const found = openSnapshotFile(disk, basename(at), checksum, () => disk?.close());
     if (found.kind === "missing") throw missing(path);
     if (found.kind === "otherVersion") throw otherVersion(path, found.version);
     if (found.kind === "damaged") throw damaged(`${path} is not a backup, or its header`);

@@ -7,8 +7,7 @@ import { MalformedError, notDone, type QuorateError, unlessMalformed } from "../
 import { membersOf } from "../../core/members.ts";
 import { Prng } from "../../core/prng.ts";
 import { Journal } from "../../journal/journal.ts";
-import { snapshotFileName } from "../../journal/snapshot-format.ts";
-import { openSnapshotFile } from "../../journal/snapshot-reader.ts";
+import { openSnapshot } from "../../journal/snapshot-reader.ts";
 import { logCodec } from "../../log/codec.ts";
 import type { LogProtocol } from "../../log/messages.ts";
 import { logTimings, type LogOptions } from "../../log/options.ts";
@@ -117,7 +116,7 @@ async function snapshotState(
   replay: Replay,
 ): Promise<ReplicatedState> {
   const { machines, needs } = replay;
-  const found = openSnapshotFile(disk, snapshotFileName(group, index, "whole"), checksum);
+  const found = openSnapshot(disk, { group, index, kind: "whole" }, checksum);
   if (found.kind !== "found") throw unreadable(`The snapshot of ${group} in ${path} is damaged.`);
   const { reader } = found;
   try {
