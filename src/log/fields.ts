@@ -179,28 +179,32 @@ const wireRefusal: Layout<WireRefusal> = union("a refusal", {
   notReady: [7, struct({ agents: agents(limits.votersMax) })],
 });
 
-/** For older versions, replaces unknown refusals by `notLeader`, which also means that nothing was done. The caller retries. */
-function supportedRefusal(refusal: Refusal, version: WireVersion): Refusal {
+function hasRefusal(version: WireVersion, refusal: Refusal): boolean {
   const { kind } = refusal;
-  const isKnown =
+  return (
     (kind !== "badChange" || has(version, "refusal.badChange")) &&
     (kind !== "notReady" || has(version, "refusal.notReady")) &&
-    (kind !== "busy" || refusal.because !== "election" || has(version, "refusal.busy.election"));
-  if (!isKnown) return { kind: "notLeader" };
+    (kind !== "busy" || refusal.because !== "election" || has(version, "refusal.busy.election"))
+  );
+}
+
+function refusalForWire(refusal: Refusal, version: WireVersion): WireRefusal {
+  // This also means that nothing was done, so the caller retries.
+  if (!hasRefusal(version, refusal)) return { kind: "notLeader" };
+  const { kind } = refusal;
+  if (kind === "notLeader" && refusal.leader !== undefined)
+    return { kind: "notLeaderButOther", leader: refusal.leader };
   // With learners or a joint configuration, there may be more names than readers accept.
   return kind === "notReady" ? { kind, agents: refusal.agents.slice(0, limits.votersMax) } : refusal;
 }
 
-export function writeRefusal(writer: FieldWriter, given: Refusal, version: WireVersion): void {
-  const refusal = supportedRefusal(given, version);
-  const { leader } = refusal.kind === "notLeader" ? refusal : {};
-  wireRefusal.write(leader === undefined ? refusal : { kind: "notLeaderButOther", leader }, writer, []);
+export function writeRefusal(writer: FieldWriter, refusal: Refusal, version: WireVersion): void {
+  wireRefusal.write(refusalForWire(refusal, version), writer, []);
 }
 
 export function readRefusal(reader: ByteReader, version: WireVersion): Refusal {
   const read = wireRefusal.read(reader, reader);
   const refusal: Refusal = read.kind === "notLeaderButOther" ? { ...read, kind: "notLeader" } : read;
-  if (supportedRefusal(refusal, version).kind !== refusal.kind)
-    throw new MalformedError("a refusal that its version does not have");
+  if (!hasRefusal(version, refusal)) throw new MalformedError("a refusal that its version does not have");
   return refusal;
 }
