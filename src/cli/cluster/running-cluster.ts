@@ -231,8 +231,8 @@ async function placesToStart(
 ): Promise<readonly AgentFolder[]> {
   const { folder, firstPort } = options;
   if (before === undefined) return readClusterFolder(folder) ?? [];
-  requireCount(options, before);
-  requireChoice(options, before);
+  const [unmet] = unmetOptions(options, before);
+  if (unmet !== undefined) throw unmet;
   if (firstPort !== undefined && !hasPorts(before, firstPort)) {
     await requireStopped(before.map(({ dataFolder }) => dataFolder));
     await requireChangeablePorts(before);
@@ -266,32 +266,27 @@ export function noteUnmetOptions(context: CommandContext, options: ClusterOption
   const places = readClusterFolder(folder) ?? [];
   if (firstPort !== undefined && !hasPorts(places, firstPort))
     context.note("--port has no effect while they run.");
-  try {
-    requireCount(options, places);
-    requireChoice(options, places);
-  } catch (error) {
-    context.note(failureFrom(error).message);
-  }
+  for (const { message } of unmetOptions(options, places)) context.note(message);
 }
 
-function requireCount({ folder, agents }: ClusterOptions, places: readonly AgentFolder[]): void {
+/** An error for each way in which the folder's agents differ from the requested ones. */
+function* unmetOptions(
+  { folder, agents, choice = {} }: ClusterOptions,
+  places: readonly AgentFolder[],
+): Generator<Error> {
   if (agents !== undefined && agents !== places.length) {
-    throw refusal(
+    yield refusal(
       "DATA_EXISTS",
       `${folder} holds ${counted(places.length, "agent")}, not ${agents}.`,
       "Leave out --agents to continue with them; to add more: quorate members add. For another cluster, name another folder: --data <folder>.",
     );
   }
-}
-
-/** Throws `DATA_EXISTS` if the agents decide differently than requested. */
-function requireChoice({ folder, choice = {} }: ClusterOptions, places: readonly AgentFolder[]): void {
   const file = foundingFile(places);
   if (file === undefined) return;
-  const { agents, mechanism = "raft" } = file;
+  const { agents: founders, mechanism = "raft" } = file;
   const { quorums } = foundersIn(file);
-  const replicationQuorum = quorumOf(agents.length, quorums, "replication");
-  const electionQuorum = quorumOf(agents.length, quorums, "election");
+  const replicationQuorum = quorumOf(founders.length, quorums, "replication");
+  const electionQuorum = quorumOf(founders.length, quorums, "election");
   const isAsked = (wanted: unknown, ...has: unknown[]): boolean =>
     wanted === undefined || has.includes(wanted);
   const isSame =
@@ -302,9 +297,9 @@ function requireChoice({ folder, choice = {} }: ClusterOptions, places: readonly
   if (isSame) return;
   const needed =
     mechanism === "pbft"
-      ? `${replicationQuorum} of ${agents.length} must agree`
-      : `${replicationQuorum} of ${agents.length} must store an entry, ${electionQuorum} must elect a leader`;
-  throw refusal(
+      ? `${replicationQuorum} of ${founders.length} must agree`
+      : `${replicationQuorum} of ${founders.length} must store an entry, ${electionQuorum} must elect a leader`;
+  yield refusal(
     "DATA_EXISTS",
     `The agents in ${folder} decide by ${mechanism}: ${needed}.`,
     "Leave out --mechanism and the quorums to continue with them. For another cluster, name another folder: --data <folder>.",
