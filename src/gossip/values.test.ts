@@ -493,13 +493,17 @@ describe("a value that ends", () => {
     expect(values.takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
   });
 
-  test("G13: is not reported again when an earlier write is withdrawn", () => {
+  test("G13: is not reported again when an earlier write arrives or is withdrawn", () => {
     const agents = three();
     agents.change("a", "last/gpu0", set(0.5));
-    agents.exchangeAll();
+    agents.change("c", "last/gpu0", set(0.6));
+    agents.nowMs += 1;
     agents.change("b", "last/gpu0", { kind: "set", value: 0.7, ttlMs: 1000 });
-    agents.pass(2000);
+    agents.send("b", "a");
+    agents.nowMs += 2000;
     expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
+    agents.send("c", "a");
+    expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([]);
     agents.pass(2 * hourMs);
     expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([]);
   });

@@ -86,7 +86,7 @@ export class Values {
   /** By writer: when we last reported its clock. */
   readonly #clockReports = new Map<AgentId, Micros>();
   /** Keys whose last write ends (G13), and whether it had ended when we last looked. Undefined: report it either way. */
-  readonly #ending = new Map<string, boolean | undefined>();
+  readonly #ending = new Map<string, { readonly write: LastWrite; hadEnded: boolean | undefined }>();
   /** When the next value ends by the clock, in milliseconds since 1970; Infinity if none does. */
   nextEndMs: number = Number.POSITIVE_INFINITY;
   /** When the last value ended by the clock. It is back if the clock is set to before that. */
@@ -146,14 +146,14 @@ export class Values {
     const turned: string[] = [];
     this.nextEndMs = Number.POSITIVE_INFINITY;
     this.lastEndMs = Number.NEGATIVE_INFINITY;
-    for (const [key, hadEnded] of this.#ending) {
-      const write = this.read(lastKind, key);
+    for (const [key, ending] of this.#ending) {
+      const { write, hadEnded } = ending;
       const hasEnded = this.hasEnded(write, wall);
       const { untilMs = Number.POSITIVE_INFINITY } = write;
       if (!hasEnded) this.nextEndMs = Math.min(this.nextEndMs, untilMs);
       else if (wall >= untilMs * 1000) this.lastEndMs = Math.max(this.lastEndMs, untilMs);
       if (hasEnded !== hadEnded) turned.push(key);
-      this.#ending.set(key, hasEnded);
+      ending.hadEnded = hasEnded;
     }
     return turned;
   }
@@ -312,8 +312,10 @@ export class Values {
   /** The key may have another last write: notes whether and when that ends (G13). */
   #watchEnd(key: string): void {
     const write = this.read(lastKind, key);
+    const before = this.#ending.get(key)?.write;
+    if (before?.by === write.by && before.during === write.during && before.untilMs === write.untilMs) return;
     if (write.during === undefined && write.untilMs === undefined) this.#ending.delete(key);
-    else this.#ending.set(key, this.#endedWithWriter(write) ? undefined : false);
+    else this.#ending.set(key, { write, hadEnded: this.#endedWithWriter(write) ? undefined : false });
     this.nextEndMs = Math.min(this.nextEndMs, write.untilMs ?? Number.POSITIVE_INFINITY);
   }
 
@@ -330,11 +332,10 @@ export class Values {
   #removeSource(key: string, ledger: Ledger): void {
     const joined = this.#joined.get(key);
     if (joined === undefined) return;
-    const hasWon = joined.winner === ledger;
     joined.sources = joined.sources.filter((source) => source !== ledger);
     if (joined.sources.length > 0) this.#joinSources(key, joined);
     else this.#joined.delete(key);
-    if (hasWon && this.kindOf(key) === (lastKind as Kind)) this.#watchEnd(key);
+    if (this.kindOf(key) === (lastKind as Kind)) this.#watchEnd(key);
   }
 
   #joinSources(key: string, joined: MergedState): void {
