@@ -12,7 +12,7 @@ import { readRun, type Run } from "./decided-entries.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checker, checkFlag, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
 import type { Attempt } from "./session/attempts.ts";
-import { unlessEnded } from "./call.ts";
+import { abortedError, unlessEnded } from "./call.ts";
 import { abortable, PositionCheck, type OrLeft } from "./stream.ts";
 import { anyQuestion, type Cancel } from "../net/gateway.ts";
 import { TableClient } from "./table-client.ts";
@@ -140,8 +140,9 @@ export class History {
     const client =
       (await table.ask<ClientId | null>("client", { session }, read).catch(() => null)) ??
       (await readRun(this.#client, session, wait, openerOf).catch(() => ""));
-    // On a closed handle both reads fail, which says nothing about the client.
+    // After a close or an abort both reads fail, which says nothing about the client.
     this.#client.questions.requireOpen();
+    if (wait.signal?.aborted === true) throw abortedError("notDone");
     this.#remember(session, client);
     return client;
   }
