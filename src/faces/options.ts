@@ -12,7 +12,10 @@ import { ownRequestId } from "./call.ts";
 export interface Call {
   /** Aborts the call, which then rejects with `ABORTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** Time to wait for the answer, in milliseconds. Default 5,000, and up to a minute while this handle's earlier writes are being answered. */
+  /**
+   * Time to wait for the answer, in milliseconds. Default 5,000, and up to a minute while this handle's earlier writes are being answered.
+   * A call of several requests, such as a long list, may take this long for each. To limit the whole call, give a `signal`.
+   */
   readonly timeoutMs?: number | undefined;
   /**
    * Makes the call safe to repeat: a command is applied once per request id, whichever agent sends it, and repeats get the

@@ -109,7 +109,10 @@ export class Callers {
     return group;
   }
 
-  /** Skips handles in use, whose streams would end. The connection limit bounds their number. */
+  /**
+   * Skips handles in use, whose streams would end. The connection limit bounds their number. Nothing would bound those that
+   * still undo a claim, so they may go: the claim expires.
+   */
   #closeOldest(newest: CallerGroup): void {
     for (const group of this.#open.values())
       if (group.requests === 0 && group !== newest) return void group.log.close();
