@@ -1,14 +1,16 @@
 // A client of agents that run already (`quorate up` in this folder or above it).
-import { connect, map, QuorateError } from "quorate";
+import { connect, QuorateError } from "quorate";
 
+let host;
 try {
-  const host = await connect();
-  const main = host.group("main", { mechanism: "raft", state: { map: map() } });
+  host = await connect();
+  const main = host.group();
   await main.state.map.put("greeting", "hello");
   console.log("stored:", await main.state.map.get("greeting"));
   console.log("decided:", await main.propose({ say: "hello" }));
-  await host.close();
 } catch (error) {
   if (!(error instanceof QuorateError)) throw error;
   console.log(`${error.message} ${error.hint}`);
+} finally {
+  await host?.close();
 }

@@ -16,12 +16,7 @@ await Promise.all(
 );
 
 // Any of them can say who is free.
-/** @type {Map<string, number>} */
-const loads = new Map();
-for await (const { key, value } of fleet.peer("agent_25").values({ prefix: "load/" })) {
-  loads.set(key, Number(value));
-  if (loads.size === names.length) break;
-}
-const [[free] = []] = [...loads].toSorted(([, a], [, b]) => a - b);
-console.log(`${free} is the least of ${fleet.status().members.length}`); // load/agent_1 is the least of 50
+const loads = await fleet.peer("agent_25").listValues({ prefix: "load/" });
+const [free] = loads.toSorted((a, b) => Number(a.value) - Number(b.value));
+console.log(`${free?.key} is the least of ${fleet.status().members.length}`); // load/agent_1 is the least of 50
 console.log(`${await fleet.peer("agent_50").state.served.get("requests")} requests served`); // 1225 requests served

@@ -6,7 +6,7 @@ const tasks = defineMachine({
   initial: () => ({ owners: /** @type {Record<string, string>} */ ({}) }),
   commands: {
     claim: (state, /** @type {{ task: string, agent: string }} */ { task, agent }) => {
-      state.owners[task] ??= agent;
+      if (!Object.hasOwn(state.owners, task)) state.owners[task] = agent;
       return state.owners[task];
     },
   },

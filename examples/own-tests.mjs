@@ -9,12 +9,13 @@ const tasks = defineMachine({
   initial: () => ({ owners: /** @type {Record<string, string>} */ ({}) }),
   commands: {
     claim: (state, /** @type {{ task: string, agent: string }} */ { task, agent }) => {
-      state.owners[task] ??= agent;
+      if (!Object.hasOwn(state.owners, task)) state.owners[task] = agent;
       return state.owners[task];
     },
   },
   queries: {
-    ownerOf: (state, /** @type {string} */ task) => state.owners[task] ?? null,
+    ownerOf: (state, /** @type {string} */ task) =>
+      Object.hasOwn(state.owners, task) ? state.owners[task] : null,
   },
 });
 
