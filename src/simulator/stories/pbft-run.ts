@@ -48,7 +48,7 @@ export class PbftRun extends SmallRun {
   get leader(): Actor | undefined {
     const viewOf = (agent: Actor): number => this.#member(agent).core?.view ?? 0;
     return this.agents
-      .filter((agent) => this.#member(agent).core?.role === "leader")
+      .filter((agent) => agent.condition === "running" && this.#member(agent).core?.role === "leader")
       .toSorted((a, b) => viewOf(b) - viewOf(a))[0];
   }
 

@@ -98,6 +98,11 @@ test.each(["pbft", "gossip"] as const)("the loss of messages ends with a story f
   expect(end).not.toHaveProperty("violated");
 });
 
+test.each(["raft", "pbft"] as const)("a paused leader of %s does not count as leader", (mechanism) => {
+  const story = "title: x\nagents: 4\nwait 1s\npause leader\nexpect no leader within 10ms";
+  expect(played(story, mechanism, Infinity).end).not.toHaveProperty("violated");
+});
+
 test("a slow PBFT member stays slow when another one speeds up", () => {
   const story = "title: Slow.\nagents: 4\nlatency: 1ms\nslow down {a1,a2}\nspeed up a2\nput k v at a1";
   const { flights } = played(story, "pbft", 30_000).film;
