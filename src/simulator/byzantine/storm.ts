@@ -191,7 +191,10 @@ export function storm(group: ByzantineGroup, steps: number): void {
   }
 }
 
-/** Ends all faults. Liars continue. */
+/**
+ * Ends the faults. Liars continue. An `informOnlyOne` that has begun runs to its end: it may still cut links, and restores them within
+ * 5.3 s. Stopping it would change the runs of recorded seeds.
+ */
 export function calm(group: ByzantineGroup): void {
   group.note("calm");
   group.loss = 0;
