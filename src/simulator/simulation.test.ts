@@ -77,6 +77,22 @@ describe("a run", { timeout: 100_000 }, () => {
     expect(failure?.invariant).toBe("plainMap");
   });
 
+  it("fails if the second group has a leader but commits nothing", () => {
+    let count = 0;
+    const createCore: Parts["createCore"] = (...given) => {
+      const core = productionParts.createCore(...given);
+      const durable: typeof core.durable = (...news) => {
+        if (core.role !== "leader") core.durable(...news);
+      };
+      // An agent hosts the second group first.
+      return ++count === 1 ? replacing(core, { durable }) : core;
+    };
+    const drawn = drawOptions(1, { profile: "light", agents: 1, seconds: 1 });
+    const options = { ...drawn, hasNeighbour: true, convergeSeconds: 1 };
+    const { failure } = new Simulation(options, { parts: { ...productionParts, createCore } }).run();
+    expect(failure?.detail).toMatch("the second group commits nothing");
+  });
+
   it("of every size converges, from one agent to seven", () => {
     for (let agents = 1; agents <= 7; agents++) {
       const { failure, options } = new Simulation(drawOptions(30 + agents, { agents, seconds: 3 })).run();

@@ -339,11 +339,15 @@ export class Simulation {
     for (const agent of healthyMembers) {
       this.#stage.history.digest(agent.index, last, present(agent.digest(), "it has applied entries"));
     }
-    const trouble = this.#secondGroup?.missing(this.#healthy.map(({ index }) => index));
+    const healthy = this.#healthy.map(({ index }) => index);
     // Not every agent can become leader while some speak an earlier version, or while only the hub reaches all.
     const { earlierAgents, healing } = this.#stage.options;
     const areEqual = earlierAgents === 0 && healing !== "hub";
-    return trouble ?? (areEqual ? this.#finalRequests.missing(healthyMembers, members) : undefined);
+    return (
+      this.#secondGroup?.missing(healthy) ??
+      (areEqual ? this.#finalRequests.missing(healthyMembers, members) : undefined) ??
+      this.#secondGroup?.stalled(healthy)
+    );
   }
 
   #end(): void {

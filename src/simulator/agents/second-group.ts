@@ -1,6 +1,6 @@
 /**
  * A second group on the same agents, with the same event loops, journals and links as the group under test. It finds interference between
- * groups. We only check its outcome: equal states, no lost durable records, and a leader in the end.
+ * groups. We only check its outcome: equal states, no lost durable records, and progress in the end.
  */
 import { equalBytes } from "../../core/bytes.ts";
 import { encodeCommand } from "../../core/entry.ts";
@@ -24,22 +24,29 @@ export class SecondGroup {
   /** Number of the last durable record of each agent. */
   readonly #durable: number[] = [];
   #proposals = 0;
+  /** What the healthy agents had applied when `stalled` first looked. */
+  #appliedAtEnd: number | undefined;
 
   constructor(stage: Stage, prng: Prng) {
     this.#stage = stage;
     this.#prng = prng;
   }
 
-  /** Proposes a command at one agent after the other until the faults end. Opening a session changes the state like any command. */
+  /** Proposes a command at one agent after the other until the faults end. */
   start(): void {
     const { events, names } = this.#stage;
     events.every(proposeMicros, () => {
       if (this.#stage.faultSchedule.isOver || this.#stage.isIdle()) return;
-      this.#proposals += 1;
-      const header = { kind: "openSession", session: this.#proposals, sequence: 0, unsettled: 0 } as const;
-      const group = this.#hosted[this.#proposals % names.length];
-      group?.propose([encodeCommand(header, new Uint8Array(0))], { onlyAsLeader: false });
+      this.#proposeAtNext([...names.keys()]);
     });
+  }
+
+  /** Opening a session changes the state like any command. */
+  #proposeAtNext(agents: readonly number[]): void {
+    this.#proposals += 1;
+    const header = { kind: "openSession", session: this.#proposals, sequence: 0, unsettled: 0 } as const;
+    const group = this.#hosted[agents[this.#proposals % agents.length]!];
+    group?.propose([encodeCommand(header, new Uint8Array(0))], { onlyAsLeader: false });
   }
 
   host(agent: number, driver: Driver): void {
@@ -94,6 +101,15 @@ export class SecondGroup {
     const digests = groups.flatMap((group) => group?.digest() ?? []);
     if (digests.every((digest) => equalBytes(digest, digests[0]!))) return undefined;
     throw new Violation("equalDigests", "members of the second group are in different states");
+  }
+
+  /** Equal states may also be stuck. So each call proposes a command and complains, until these agents have applied a new entry. */
+  stalled(agents: readonly number[]): string | undefined {
+    const applied = Math.min(...agents.map((agent) => this.#hosted[agent]?.applied ?? 0));
+    this.#appliedAtEnd ??= applied;
+    if (applied > this.#appliedAtEnd) return undefined;
+    this.#proposeAtNext(agents);
+    return "the second group commits nothing";
   }
 
   #observer(agent: number): GroupObserver {
