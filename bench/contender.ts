@@ -19,10 +19,24 @@ export interface Turns {
   readonly repeats: number;
 }
 
+/** Measures each once. Another one begins in each repeat, because the disk is still busy with what the one before wrote. */
+export async function measureRound<Name extends string, One, Result>(
+  repeat: number,
+  all: Readonly<Record<Name, One>>,
+  measure: (one: One, name: Name) => Promise<Result>,
+): Promise<Record<Name, Result>> {
+  const names = Object.keys(all) as Name[];
+  const results = {} as Record<Name, Result>;
+  for (const at of names.keys()) {
+    const name = names[(at + repeat) % names.length]!;
+    results[name] = await measure(all[name], name);
+  }
+  return results;
+}
+
 /** Servers that run all the time, and the process that loads them when it is their turn. */
-export interface Contender {
+export interface Contender extends AsyncDisposable {
   measure(workload: Workload, callers: number, seconds: number): Promise<Measured>;
-  stop(): Promise<void>;
 }
 
 export async function contender(
@@ -48,7 +62,7 @@ export async function contender(
         residentMegabytes: Math.max(...residentMegabytes),
       };
     },
-    stop: async () => {
+    [Symbol.asyncDispose]: async () => {
       load.stop();
       await servers.stop();
     },

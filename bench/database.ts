@@ -32,12 +32,12 @@ export async function benchDatabase(
 ): Promise<Record<"rates" | "idle", Row[]>> {
   const ends: (() => Promise<unknown>)[] = [];
   try {
-    const [postgres, etcd, disk] = await Promise.all([
-      startPostgres(folder),
-      startEtcd(folder),
-      startQuorate(folder, { count: 1 }),
-    ]);
-    ends.push(async () => Promise.all([postgres.stop(), etcd.stop(), disk.stop()]));
+    const postgres = await startPostgres(folder);
+    ends.push(async () => postgres.stop());
+    const etcd = await startEtcd(folder);
+    ends.push(async () => etcd.stop());
+    const disk = await startQuorate(folder, { count: 1 });
+    ends.push(async () => disk.stop());
     const open = async (options: Parameters<typeof connect>[0]): Promise<Log<StandardState>> => {
       const host = await connect(options);
       ends.push(async () => host.close());
@@ -65,7 +65,9 @@ export async function startReplica(url: string, ends: (() => Promise<unknown>)[]
     stdio: ["ignore", "pipe", "ignore"],
   });
   ends.push(async () => endProcess(child, "SIGTERM"));
-  await once(child.stdout, "data");
+  await Promise.race([once(child.stdout, "data"), once(child, "exit")]);
+  if (child.exitCode !== null || child.signalCode !== null)
+    throw new Error(`a replica for ${url} did not start`);
   return child;
 }
 

@@ -3,7 +3,7 @@ import { execFile, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Turns } from "./contender.ts";
+import { measureRound, type Turns } from "./contender.ts";
 import { startEtcd } from "./etcd.ts";
 import { startQuorate } from "./quorate.ts";
 import { median } from "./report.ts";
@@ -85,10 +85,7 @@ export async function benchHttp(
         const rounds: Record<keyof typeof urls, number>[] = [];
         for (let repeat = 0; repeat < repeats; repeat++) {
           progress(`http: ${workload}, ${connections} connections, ${repeat + 1}/${repeats}`);
-          // The disk is still busy with what the one before wrote, so each begins in its turn.
-          const before = repeat % 2 === 1 ? await measure("etcd", connections) : undefined;
-          const mine = await measure("ours", connections);
-          rounds.push({ ours: mine, etcd: before ?? (await measure("etcd", connections)) });
+          rounds.push(await measureRound(repeat, urls, async (_, of) => measure(of, connections)));
         }
         rows[workload].push({
           connections,

@@ -260,14 +260,10 @@ const workloads: Readonly<Record<Workload, string>> = {
  */
 async function cluster(folder: string, workload: Workload, options: Options): Promise<string> {
   progress(`${workload}: three agents start`);
-  const ours = await contender("quorate", folder, { flags: flagsOf(options) });
-  const peer = etcdVersion() === undefined ? undefined : await contender("etcd", folder);
+  await using ours = await contender("quorate", folder, { flags: flagsOf(options) });
+  await using peer = etcdVersion() === undefined ? undefined : await contender("etcd", folder);
   const rows = [];
-  try {
-    for (const callers of options.clients) rows.push(await inTurns(callers));
-  } finally {
-    await Promise.all([ours.stop(), peer?.stop()]);
-  }
+  for (const callers of options.clients) rows.push(await inTurns(callers));
   progress("");
   results[workload] = rows;
   return table(`${workloads[workload]}: three processes on loopback, one client process`, rows);

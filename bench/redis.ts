@@ -1,5 +1,5 @@
 /** One agent and three, beside one Redis that syncs its log before it answers, and one that does not: writes, locks and tasks in turns. */
-import { contender, type Contender, type Turns } from "./contender.ts";
+import { contender, measureRound, type Turns } from "./contender.ts";
 import type { Workload } from "./load.ts";
 import { median } from "./report.ts";
 
@@ -17,22 +17,18 @@ export async function benchRedis(
   progress: (line: string) => void,
 ): Promise<Readonly<Record<keyof typeof redisWorkloads, Rows>>> {
   progress("redis: agents and servers start");
-  const one = await contender("quorate", folder, { count: 1 });
-  const three = await contender("quorate", folder);
-  const redis = await contender("redis", folder);
-  const unsafe = await contender("redis", folder, { fsync: "no" });
+  await using one = await contender("quorate", folder, { count: 1 });
+  await using three = await contender("quorate", folder);
+  await using redis = await contender("redis", folder);
+  await using unsafe = await contender("redis", folder, { fsync: "no" });
   const all = { one, three, redis, unsafe };
-  const kinds = Object.keys(all) as (keyof typeof all)[];
   const measure = async (workload: Workload, callers: number): Promise<Rows[number]> => {
     const rounds: Record<keyof typeof all, number>[] = [];
     for (let repeat = 0; repeat < repeats; repeat++) {
-      const round = { one: 0, three: 0, redis: 0, unsafe: 0 };
-      // The disk is still busy with what the one before wrote, so each begins in its turn.
-      for (const at of kinds.keys()) {
-        const kind = kinds[(at + repeat) % kinds.length]!;
+      const round = await measureRound(repeat, all, async (each, kind) => {
         progress(`redis: ${workload}, ${callers} callers, ${repeat + 1}/${repeats}: ${kind}`);
-        round[kind] = (await all[kind].measure(workload, callers, seconds)).perSecond;
-      }
+        return (await each.measure(workload, callers, seconds)).perSecond;
+      });
       rounds.push(round);
     }
     const of = (field: (round: (typeof rounds)[number]) => number): number => median(rounds.map(field));
@@ -47,11 +43,7 @@ export async function benchRedis(
     };
   };
   const rows: Record<keyof typeof redisWorkloads, Rows> = { put: [], lock: [], task: [] };
-  try {
-    for (const workload of Object.keys(rows) as (keyof typeof rows)[])
-      for (const callers of clients) rows[workload].push(await measure(workload, callers));
-  } finally {
-    await Promise.all(Object.values(all).map(async (each: Contender) => each.stop()));
-  }
+  for (const workload of Object.keys(rows) as (keyof typeof rows)[])
+    for (const callers of clients) rows[workload].push(await measure(workload, callers));
   return rows;
 }

@@ -1,5 +1,5 @@
 /** The same writes with agents of two kinds: two clusters on this machine, of which one at a time is under load. */
-import { contender, type Measured, type Turns } from "./contender.ts";
+import { contender, type Measured, measureRound, type Turns } from "./contender.ts";
 import type { QuorateOptions } from "./quorate.ts";
 import { median } from "./report.ts";
 
@@ -13,31 +13,26 @@ export async function benchSideBySide(
   progress: (line: string) => void,
 ): Promise<Record<string, string | number>[]> {
   progress(`${otherName} beside ${usualName}: two times three agents start`);
-  const usual = await contender("quorate", folder, usualOptions);
-  const other = await contender("quorate", folder, otherOptions);
+  await using usual = await contender("quorate", folder, usualOptions);
+  await using other = await contender("quorate", folder, otherOptions);
   const rows = [];
-  try {
-    for (const callers of clients) {
-      const rounds: { readonly usual: Measured; readonly other: Measured }[] = [];
-      for (let repeat = 0; repeat < repeats; repeat++) {
-        progress(`${otherName} beside ${usualName}: ${callers} callers, ${repeat + 1}/${repeats}`);
-        // The disk is still busy with what the first one wrote when the second begins.
-        const first = repeat % 2 === 0 ? await usual.measure("put", callers, seconds) : undefined;
-        const second = await other.measure("put", callers, seconds);
-        rounds.push({ usual: first ?? (await usual.measure("put", callers, seconds)), other: second });
-      }
-      const of = (field: (round: (typeof rounds)[number]) => number): number => median(rounds.map(field));
-      rows.push({
-        callers,
-        [`${usualName} ops/s`]: Math.round(of((round) => round.usual.perSecond)),
-        "p50 ms": of((round) => round.usual.p50Ms).toFixed(2),
-        [`${otherName} ops/s`]: Math.round(of((round) => round.other.perSecond)),
-        "its p50 ms": of((round) => round.other.p50Ms).toFixed(2),
-        [`× ${usualName}`]: of((round) => round.other.perSecond / round.usual.perSecond).toFixed(2),
-      });
+  for (const callers of clients) {
+    const rounds: { readonly usual: Measured; readonly other: Measured }[] = [];
+    for (let repeat = 0; repeat < repeats; repeat++) {
+      progress(`${otherName} beside ${usualName}: ${callers} callers, ${repeat + 1}/${repeats}`);
+      rounds.push(
+        await measureRound(repeat, { usual, other }, async (one) => one.measure("put", callers, seconds)),
+      );
     }
-  } finally {
-    await Promise.all([usual.stop(), other.stop()]);
+    const of = (field: (round: (typeof rounds)[number]) => number): number => median(rounds.map(field));
+    rows.push({
+      callers,
+      [`${usualName} ops/s`]: Math.round(of((round) => round.usual.perSecond)),
+      "p50 ms": of((round) => round.usual.p50Ms).toFixed(2),
+      [`${otherName} ops/s`]: Math.round(of((round) => round.other.perSecond)),
+      "its p50 ms": of((round) => round.other.p50Ms).toFixed(2),
+      [`× ${usualName}`]: of((round) => round.other.perSecond / round.usual.perSecond).toFixed(2),
+    });
   }
   return rows;
 }
