@@ -1,8 +1,6 @@
 /** Closed-loop load: so many callers, each sends its next request when the last one is answered. */
 
 export interface LoadResult {
-  readonly operations: number;
-  readonly failures: number;
   readonly seconds: number;
   readonly perSecond: number;
   readonly p50Ms: number;
@@ -35,9 +33,7 @@ class Latencies {
   }
 }
 
-/**
- * Runs `callers` loops of `call(caller, request)` for `seconds`. A rejected call counts as a failure and its loop goes on.
- */
+/** Runs `callers` loops of `call(caller, request)` for `seconds`. The first call that fails ends them all, and we reject with its error. */
 export async function runClosedLoop(options: {
   readonly callers: number;
   readonly seconds: number;
@@ -45,31 +41,30 @@ export async function runClosedLoop(options: {
 }): Promise<LoadResult> {
   const latencies = new Latencies();
   let operations = 0;
-  let failures = 0;
+  const errors: unknown[] = [];
   const cpuBefore = process.cpuUsage();
   const startedAt = performance.now();
   const endsAt = startedAt + options.seconds * 1000;
 
   const loop = async (caller: number): Promise<void> => {
-    for (let request = 0; performance.now() < endsAt; request++) {
+    for (let request = 0; errors.length === 0 && performance.now() < endsAt; request++) {
       const sentAt = performance.now();
       try {
         await options.call(caller, request);
         latencies.add(performance.now() - sentAt);
         operations += 1;
-      } catch {
-        failures += 1;
+      } catch (error) {
+        errors.push(error);
       }
     }
   };
   await Promise.all(Array.from({ length: options.callers }, (_, caller) => loop(caller)));
+  if (errors.length > 0) throw errors[0];
 
   const elapsedMs = performance.now() - startedAt;
   const cpu = process.cpuUsage(cpuBefore);
   const [p50Ms, p99Ms, maxMs] = latencies.quantiles([0.5, 0.99, 1]) as [number, number, number];
   return {
-    operations,
-    failures,
     seconds: elapsedMs / 1000,
     perSecond: (operations / elapsedMs) * 1000,
     p50Ms,

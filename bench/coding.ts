@@ -44,7 +44,10 @@ export async function benchCoding(folder: string): Promise<readonly Row[]> {
         "connect()",
         2000,
         async () => {
-          for (const name of ["lock", "unlock"]) await server.callTool({ name, arguments: { name: "a" } });
+          for (const name of ["lock", "unlock"]) {
+            const { isError, content } = await server.callTool({ name, arguments: { name: "a" } });
+            if (isError) throw new Error(`${name} failed: ${JSON.stringify(content)}`);
+          }
         },
         async () => (await leases.acquire("a")).release(),
       );

@@ -55,7 +55,6 @@ export async function contender(
       const { result, cpuPercents, residentMegabytes } = await costDuring(servers.pids, () =>
         load.run(request),
       );
-      if (result.failures > 0) throw new Error(`${kind}: ${result.failures} calls failed under load`);
       return {
         ...result,
         cpuPercent: cpuPercents.reduce((sum, one) => sum + one, 0),

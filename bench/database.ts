@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import pg from "pg";
 import PgBoss from "pg-boss";
 import { connect, type Log, type StandardState } from "../dist/index.js";
+import { present } from "../src/core/assert.ts";
 import { openEngine } from "../src/database/url.ts";
 import { Writer } from "../src/database/writer.ts";
 import { runClosedLoop } from "./closed-loop.ts";
@@ -77,7 +78,7 @@ function ours({ state: { map, leases, queues } }: Log<StandardState>): Calls {
     locks: async (caller) => (await leases.acquire(`bench/${caller}`, call)).release(),
     tasks: async () => {
       await queues.enqueue("bench", text, call);
-      await (await queues.claim("bench", call))?.acknowledge();
+      await present(await queues.claim("bench", call), "a task waits").acknowledge();
     },
   };
 }
@@ -151,7 +152,10 @@ async function theirs(
       },
       tasks: async () => {
         await boss.send("bench", { text });
-        for (const { id } of await boss.fetch("bench")) await boss.complete("bench", id);
+        // A fetch finds nothing if others lock all the jobs that it can see.
+        let job;
+        while (job === undefined) [job] = await boss.fetch("bench");
+        await boss.complete("bench", job.id);
       },
     },
   };
@@ -174,8 +178,7 @@ async function inTurns(
       progress(`database: ${workload}, ${callers} callers`);
       const rates = new Map(Object.keys(contenders).map((name) => [name, [] as number[]]));
       for (const [name, each] of Array.from({ length: repeats }, () => able).flat()) {
-        const { perSecond, failures } = await runClosedLoop({ callers, seconds, call: each });
-        if (failures > 0) throw new Error(`${name}: ${failures} calls failed`);
+        const { perSecond } = await runClosedLoop({ callers, seconds, call: each });
         rates.get(name)!.push(perSecond);
       }
       // Of neighbouring turns, because the machine's speed drifts.

@@ -73,7 +73,6 @@ export async function benchLaggard(
     const sampled = sampleDuring(cluster, leader, follower);
     const target = { kind: "quorate", endpoints: cluster.addresses } as const;
     const result = await loading.run({ target, ...load, seconds: windowSeconds });
-    if (result.failures > 0) throw new Error(`${result.failures} writes failed`);
     windows.push({ phase, result, sampled: sampled() });
     progress(`${phase}: ${Math.round(result.perSecond)} writes/s, p99 ${result.p99Ms.toFixed(1)} ms`);
   };
@@ -183,7 +182,8 @@ function sampleDuring(cluster: QuorateCluster, leader: number, follower: number)
     ];
     for (const [place, value] of now.entries()) most[place] = Math.max(most[place] ?? 0, value);
   };
-  const timer = setInterval(sample, 200);
+  // Nobody stops it if the load fails.
+  const timer = setInterval(sample, 200).unref();
   return () => {
     sample();
     clearInterval(timer);

@@ -22,7 +22,7 @@ export function startLoad(): LoadProcess {
         child.once("message", (answer: { result?: LoadResult; error?: string }) => {
           child.off("exit", exited);
           if (answer.result === undefined)
-            reject(new Error(answer.error ?? "the load process gave no result"));
+            reject(new Error(`${request.target.kind}, ${request.workload}: ${answer.error}`));
           else resolve(answer.result);
         });
         child.send(request);

@@ -3,6 +3,7 @@
  * and it answers each with what it measured.
  */
 import { connect } from "../dist/index.js";
+import { present } from "../src/core/assert.ts";
 import { type LoadResult, runClosedLoop } from "./closed-loop.ts";
 import { EtcdClient } from "./etcd.ts";
 import { openRedis } from "./redis-client.ts";
@@ -72,7 +73,7 @@ async function open({ kind, endpoints, keys }: LoadRequest["target"]): Promise<T
     task: async (text) => {
       await group.state.queues.enqueue("bench", text, { timeoutMs: 30_000 });
       const task = await group.state.queues.claim("bench", { timeoutMs: 30_000 });
-      await task?.acknowledge();
+      await present(task, "a task waits").acknowledge();
     },
   };
 }

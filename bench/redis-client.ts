@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
+import { present } from "../src/core/assert.ts";
 import type { Target } from "./load.ts";
 
 const ttlMs = 10_000;
@@ -31,7 +32,7 @@ export async function openRedis(endpoint: string): Promise<Target> {
       await queue.add("task", text);
       const token = randomUUID();
       const job = await worker.getNextJob(token);
-      await job?.moveToCompleted(0, token, false);
+      await present(job, "a job waits").moveToCompleted(0, token, false);
     },
   };
 }

@@ -137,4 +137,5 @@ async function expectOnceInOrder(log: Log, last: number): Promise<void> {
     if (next === last) return;
     next += 1;
   }
+  throw new Error(`the log ends before ${next}`);
 }
