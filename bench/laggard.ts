@@ -72,7 +72,8 @@ export async function benchLaggard(
   const run = async (phase: Phase): Promise<void> => {
     const sampled = sampleDuring(cluster, leader, follower);
     const target = { kind: "quorate", endpoints: cluster.addresses } as const;
-    const result = await loading.run({ target, ...load, seconds: windowSeconds });
+    // A lead-in would hide the moments in which the follower leaves and returns.
+    const result = await loading.run({ target, ...load, leadInSeconds: 0, seconds: windowSeconds });
     windows.push({ phase, result, sampled: sampled() });
     progress(`${phase}: ${Math.round(result.perSecond)} writes/s, p99 ${result.p99Ms.toFixed(1)} ms`);
   };

@@ -28,6 +28,8 @@ export interface LoadRequest {
   readonly valueBytes?: number;
   /** 16 by default. */
   readonly keysPerCaller?: number;
+  /** Of the same load before we measure; at most 0.5 by default. */
+  readonly leadInSeconds?: number;
 }
 
 /** Both get the same keys and values, and the same number of keys. */
@@ -95,7 +97,7 @@ async function measure(request: LoadRequest): Promise<LoadResult> {
   const use = `${workload} ${name}`;
   for (const warmUp of warmedUp.has(use) ? [] : warmUps) await runClosedLoop({ ...warmUp, call });
   warmedUp.add(use);
-  await runClosedLoop({ callers, seconds: Math.min(0.5, seconds), call });
+  await runClosedLoop({ callers, seconds: request.leadInSeconds ?? Math.min(0.5, seconds), call });
   return runClosedLoop({ callers, seconds, call });
 }
 

@@ -46,7 +46,7 @@ export async function benchRolling(
         if (kind.endsWith("SIGTERM")) await cluster.end(agent);
         else cluster.kill(agent);
         await sleep(awayMs);
-        gaps[kind].push(load.gapMs);
+        gaps[kind].push(await load.endGap());
         cluster.restart(agent);
       }
       progress(round + 1);
@@ -99,7 +99,7 @@ class SteadyLoad {
   constructor(log: Log) {
     this.#log = log;
     this.#over = this.#run();
-    // Told by stop().
+    // `endGap` and `stop` report its error.
     this.#over.catch(() => {});
   }
 
@@ -107,8 +107,11 @@ class SteadyLoad {
     this.#longest = 0;
   }
 
-  get gapMs(): number {
-    return Math.max(this.#longest, performance.now() - this.#lastAt);
+  /** The longest wait since `beginGap`, including all of the one that is under way. */
+  async endGap(): Promise<number> {
+    const decided = this.#decided;
+    while (this.#decided === decided) await Promise.race([sleep(1), this.#over]);
+    return this.#longest;
   }
 
   /** How many numbers were decided. */
