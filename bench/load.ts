@@ -51,6 +51,8 @@ export interface Target {
 
 const targets = new Map<string, Promise<Target>>();
 const warmedUp = new Set<string>();
+/** By target: how many callers have had their keys written, for reads. */
+const filledCallers = new Map<string, number>();
 
 async function open({ kind, endpoints, keys }: LoadRequest["target"]): Promise<Target> {
   if (kind === "etcd") {
@@ -87,11 +89,20 @@ async function measure(request: LoadRequest): Promise<LoadResult> {
   const target = await opening;
   const { callers, seconds, workload, valueBytes, keysPerCaller } = { ...usual, ...request };
   const text = "x".repeat(valueBytes - 2);
+  const keyOf = (caller: number, number: number): string => `bench/${caller}/${number % keysPerCaller}`;
+  const readers = workload === "get" ? Math.max(callers, warmUps[0].callers) : 0;
+  if (readers > (filledCallers.get(name) ?? 0)) {
+    for (let number = 0; number < keysPerCaller; number++)
+      await Promise.all(
+        Array.from({ length: readers }, async (_, caller) => target.put(caller, keyOf(caller, number), text)),
+      );
+    filledCallers.set(name, readers);
+  }
   const call = (caller: number, number: number): Promise<unknown> => {
     if (workload === "handOver") return target.lock(caller, "bench");
     if (workload === "lock") return target.lock(caller, `bench/${caller}`);
     if (workload === "task") return target.task?.(text) ?? Promise.reject(new Error("it has no queues"));
-    return target[workload](caller, `bench/${caller}/${number % keysPerCaller}`, text);
+    return target[workload](caller, keyOf(caller, number), text);
   };
   // Once for each target and workload: we measure a server that has been running, not a compiler at work.
   const use = `${workload} ${name}`;
