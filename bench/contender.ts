@@ -1,11 +1,11 @@
 /** Servers under load, and what that costs them. */
 import type { LoadResult } from "./closed-loop.ts";
-import { startEtcd } from "./etcd.ts";
-import { startRedis, type RedisOptions } from "./redis-server.ts";
+import { type EtcdCluster, startEtcd } from "./etcd.ts";
+import { startRedis, type RedisOptions, type RedisServer } from "./redis-server.ts";
 import type { Workload } from "./load.ts";
 import { startLoad } from "./load-process.ts";
 import { costDuring } from "./processes.ts";
-import { startQuorate, type QuorateOptions } from "./quorate.ts";
+import { startQuorate, type QuorateCluster, type QuorateOptions } from "./quorate.ts";
 
 export interface Measured extends LoadResult {
   readonly cpuPercent: number;
@@ -46,7 +46,7 @@ export async function contender(
 ): Promise<Contender> {
   const start = { quorate: startQuorate, etcd: async () => startEtcd(folder), redis: startRedis }[kind];
   const servers = await start(folder, options);
-  const endpoints = "addresses" in servers ? servers.addresses : servers.endpoints;
+  const endpoints = await endpointsOf(servers);
   const keys = "keys" in servers ? servers.keys : undefined;
   const load = startLoad();
   return {
@@ -66,4 +66,10 @@ export async function contender(
       await servers.stop();
     },
   };
+}
+
+/** Our client finds the leader by itself. We give etcd's client its leader, so that its calls take no extra hop either. */
+async function endpointsOf(servers: QuorateCluster | EtcdCluster | RedisServer): Promise<readonly string[]> {
+  if ("addresses" in servers) return servers.addresses;
+  return "leader" in servers ? [servers.endpoints[await servers.leader()]!] : servers.endpoints;
 }

@@ -1,6 +1,6 @@
 /**
  * The peer: three `etcd` members on loopback with their defaults (fsync on), as Debian's package `etcd-server` has them.
- * The load speaks gRPC with the two messages it needs encoded by hand, so that the client costs little.
+ * The load speaks gRPC with the few messages it needs encoded by hand, so that the client costs little.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,6 +8,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GrpcConnection } from "./grpc-connection.ts";
 import { endProcess, freePort } from "./processes.ts";
+
+/** We never renew a lease, so it must outlast the run. */
+const leaseSeconds = 86_400;
 
 /** The version of the `etcd` on the PATH, or undefined where there is none. */
 export function etcdVersion(): string | undefined {
@@ -112,7 +115,7 @@ async function findLeader(endpoints: readonly string[]): Promise<number> {
   throw new Error("no etcd member leads");
 }
 
-/** Calls over several connections, spread over the members as a client that knows all endpoints spreads them. */
+/** Spreads its callers over several connections. They close when the process ends. */
 export class EtcdClient {
   readonly #connections: GrpcConnection[];
   readonly #leases = new Set<number>();
@@ -142,7 +145,7 @@ export class EtcdClient {
       await this.#call(
         caller,
         "/etcdserverpb.Lease/LeaseGrant",
-        Buffer.concat([number(1, 600), number(2, lease)]),
+        Buffer.concat([number(1, leaseSeconds), number(2, lease)]),
       );
       this.#leases.add(lease);
     }
@@ -151,10 +154,6 @@ export class EtcdClient {
     // The holder of the lock owns a key with this prefix.
     const key = Buffer.from(`${name}/${lease.toString(16)}`);
     await this.#call(caller, "/v3lockpb.Lock/Unlock", field(1, key));
-  }
-
-  close(): void {
-    for (const connection of this.#connections) connection.close();
   }
 
   async #call(caller: number, path: string, message: Buffer): Promise<void> {

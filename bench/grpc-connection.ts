@@ -63,10 +63,6 @@ export class GrpcConnection {
     this.#pushData();
   }
 
-  close(): void {
-    this.#socket.destroy();
-  }
-
   #pushData(): void {
     while (this.#waitingData.length > 0) {
       const next = this.#waitingData[0];
