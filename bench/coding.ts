@@ -1,12 +1,14 @@
 /** What the tools and hooks of coding agents cost, with one agent in a clone of this repository. Each is measured in turns with its floor. */
-import { execFileSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { Client } from "@modelcontextprotocol/client";
 import { StdioClientTransport } from "@modelcontextprotocol/client/stdio";
 
 import { connect } from "../dist/index.js";
+import { endProcess } from "./processes.ts";
 import { median } from "./report.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -30,10 +32,8 @@ export async function benchCoding(folder: string): Promise<readonly Row[]> {
   const cwd = join(folder, "project");
   execFileSync("git", ["clone", "-q", root, cwd]);
   const env = { PATH: process.env["PATH"], HOME: folder };
-  const quorate = (...args: readonly string[]) =>
-    execFileSync(process.execPath, [program, ...args], { cwd, env, stdio: "pipe" });
-  quorate("setup", "claude-code", "--yes");
-  quorate("up", "--detach");
+  execFileSync(process.execPath, [program, "setup", "claude-code", "--yes"], { cwd, env, stdio: "pipe" });
+  const up = await startAgent(cwd, env);
   try {
     await using agents = await connect({ data: join(cwd, ".quorate") });
     const { leases } = agents.group().state;
@@ -94,8 +94,16 @@ export async function benchCoding(folder: string): Promise<readonly Row[]> {
       await inTurns("hook after it", "curl", 41, hook("PostToolUse"), curl),
     ];
   } finally {
-    quorate("down");
+    await endProcess(up, "SIGTERM");
   }
+}
+
+/** Not detached, so that Ctrl-C stops it, too. */
+async function startAgent(cwd: string, env: NodeJS.ProcessEnv): Promise<ChildProcess> {
+  const up = spawn(process.execPath, [program, "up", "--json"], { cwd, env });
+  up.stderr.pipe(process.stderr);
+  for await (const line of createInterface(up.stdout)) if (line.includes('"ready"')) return up;
+  throw new Error("the agent did not start");
 }
 
 async function start(args: string[], cwd: string): Promise<Client> {

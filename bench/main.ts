@@ -1,8 +1,7 @@
 /** `npm run bench`: what is fast here and now, always beside the peer and the probe, in ratios. */
 import { Command, Option } from "commander";
-import { chmodSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, existsSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
-import { join } from "node:path";
 import { counted } from "../src/platform/numbers.ts";
 import { benchByzantine } from "./byzantine.ts";
 import { benchCoding } from "./coding.ts";
@@ -33,6 +32,7 @@ import { benchPlannerReal, benchPlannerSimulated } from "./planner.ts";
 import { benchDatabase } from "./database.ts";
 import { benchTakeovers } from "./takeovers.ts";
 import { postgresPrograms } from "./postgres.ts";
+import { withFolder } from "./processes.ts";
 
 const partsToMeasure = {
   core: "three cores in one thread, without disk and network: commits a second, with Raft and with Multi-Paxos",
@@ -110,28 +110,23 @@ const program = new Command("npm run bench --")
   .action(async (chosen: readonly string[], options: Options) => {
     const unknown = chosen.find((part) => !parts.includes(part as Part));
     if (unknown !== undefined) program.error(`There is no part ${unknown}. Choose from ${parts.join(", ")}.`);
-    await run(chosen as readonly Part[], options);
+    await withFolder(options.data, async (folder) => run(chosen as readonly Part[], folder, options));
   });
 
 const results: Record<string, unknown> = {};
 
-async function run(chosen: readonly Part[], options: Options): Promise<void> {
-  const folder = mkdtempSync(join(options.data, "quorate-bench-"));
+async function run(chosen: readonly Part[], folder: string, options: Options): Promise<void> {
   const say = (line: string): void => {
     if (!options.json) console.log(line);
   };
   say(
     `Node ${process.version}, ${cpus().length} × ${cpus()[0]?.model ?? "unknown"}; etcd ${etcdVersion() ?? "not installed"}`,
   );
-  try {
-    for (const measure of parts.flatMap((part) => (chosen.includes(part) ? measures[part] : []))) {
-      const text = await measure(folder, options);
-      if (text !== "") say(text);
-    }
-    if (options.json) console.log(JSON.stringify(results, undefined, 2));
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
+  for (const measure of parts.flatMap((part) => (chosen.includes(part) ? measures[part] : []))) {
+    const text = await measure(folder, options);
+    if (text !== "") say(text);
   }
+  if (options.json) console.log(JSON.stringify(results, undefined, 2));
 }
 
 type Measure = (folder: string, options: Options) => string | Promise<string>;
@@ -147,7 +142,10 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
   keys: [async (folder, options) => sideBySide(folder, "keys", options)],
   byzantine: [
     async (folder, options) => byzantine(folder, true, options),
-    async (_, options) => (existsSync(options.memory) ? byzantine(options.memory, false, options) : ""),
+    async (_, options) =>
+      existsSync(options.memory)
+        ? withFolder(options.memory, async (folder) => byzantine(folder, false, options))
+        : "",
   ],
   quorums: [quorums],
   planner: [

@@ -1,7 +1,8 @@
-/** What other processes cost, read from Linux's /proc; elsewhere the columns stay empty. */
-import type { ChildProcess } from "node:child_process";
-import { readFileSync } from "node:fs";
+/** Ports, folders and the end of other processes, and what they cost. Costs come from Linux's /proc; elsewhere their columns stay empty. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
+import { join } from "node:path";
 
 export interface ProcessCost {
   /** Since the process began, in seconds of one core. */
@@ -53,6 +54,24 @@ export async function endProcess(child: ChildProcess, signal: NodeJS.Signals): P
   const ended = new Promise((resolve) => child.once("exit", resolve));
   child.kill(signal);
   await ended;
+}
+
+/**
+ * Runs `work` with a new folder, and removes it. After Ctrl-C a shell does that, once our pipe has closed and the servers have had time
+ * to stop. With a signal handler instead, Ctrl-C could not interrupt a simulation.
+ */
+export async function withFolder<T>(parent: string, work: (folder: string) => Promise<T>): Promise<T> {
+  const folder = mkdtempSync(join(parent, "quorate-bench-"));
+  const cleaner = spawn("sh", ["-c", 'read line; sleep 3; rm -rf -- "$0"', folder], {
+    detached: true,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  try {
+    return await work(folder);
+  } finally {
+    cleaner.kill();
+    rmSync(folder, { recursive: true, force: true });
+  }
 }
 
 /** A TCP port of loopback that was free a moment ago. */
