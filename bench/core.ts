@@ -1,6 +1,6 @@
 /**
  * A core alone: three members stepped in one thread, every message delivered and every record durable at once,
- * 256-byte values. What is left is the protocol itself. The peer's figure for the same set-up is in bench/README.md.
+ * 256-byte values. What is left is the protocol itself.
  */
 import {
   type AgentId,

@@ -171,6 +171,7 @@ async function inTurns(
     const able = Object.entries(contenders).flatMap(([name, calls]) =>
       calls[workload] ? [[name, calls[workload]] as const] : [],
     );
+    progress(`database: ${workload}, warming up`);
     // As in `load.ts`: we measure a server that has been running, not a compiler at work.
     for (const [, each] of able) await runClosedLoop({ callers: 64, seconds: 10, call: each });
     // Postgres takes 200 connections.

@@ -116,7 +116,8 @@ function measureCrashes(size: Size, loss: Loss, part: number, progress: Progress
   const fleets = Math.ceil(counts.fleets * part);
   const all: CrashDetection[] = [];
   for (let seed = 1; seed <= fleets; seed++) {
-    if (seed % Math.ceil(fleets / 4) === 1) progress(`gossip: crashes, ${size} agents, ${seed}/${fleets}`);
+    if ((seed - 1) % Math.ceil(fleets / 4) === 0)
+      progress(`gossip: crashes, ${size} agents, ${seed}/${fleets}`);
     // The last one crashes among so many. With fewer of them, news are told less often (`sendsMax`).
     const count = size + counts.crashes - 1;
     all.push(...crashes({ seed, count, loss, encoded: 0, timings }, counts.crashes));

@@ -27,7 +27,6 @@ process.on("message", () => {
   const statuses = groups.map(({ name }) => agent.hub(name)?.status());
   process.send?.({
     asleep: statuses.filter((status) => status?.hibernating).length,
-    led: statuses.filter((status) => status?.leader !== undefined).length,
     leading: statuses.filter((status) => status?.role === "leader").length,
   });
 });

@@ -39,7 +39,6 @@ export interface IdleResult {
 
 interface Count {
   readonly asleep: number;
-  readonly led: number;
   readonly leading: number;
 }
 

@@ -44,8 +44,10 @@ const partsToMeasure = {
   keys: "the same without keys and with them, over TLS",
   byzantine:
     "writes with PBFT among four and seven agents, beside Raft among three: on --data, and on --memory",
-  quorums: "what quorums of other sizes save and cost, in simulated clusters of five agents",
-  planner: "what `quorate plan` predicts for each mechanism, beside the simulator and real agents",
+  quorums:
+    "what quorums of other sizes save and cost, in simulated clusters of five agents; takes many minutes",
+  planner:
+    "what `quorate plan` predicts for each mechanism, beside the simulator and real agents; takes minutes",
   locks: "locks taken and given back, one for each caller, and then one that all of them want; beside etcd",
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
@@ -104,7 +106,7 @@ const program = new Command("npm run bench --")
   .option("--quick", "gossip: no more than a thousand agents, fewer runs, no pictures", false)
   .option("--json", "results as JSON", false)
   .addHelpText("after", () => {
-    const lines = Object.entries(partsToMeasure).map(([part, what]) => `  ${part.padEnd(9)} ${what}`);
+    const lines = Object.entries(partsToMeasure).map(([part, what]) => `  ${part.padEnd(10)} ${what}`);
     return `\nParts:\n${lines.join("\n")}\n\nExamples:\n  npm run bench -- failover --kills 5\n  npm run bench -- cluster --clients 1,64 --seconds 2`;
   })
   .action(async (chosen: readonly string[], options: Options) => {
@@ -124,6 +126,7 @@ async function run(chosen: readonly Part[], folder: string, options: Options): P
   );
   for (const measure of parts.flatMap((part) => (chosen.includes(part) ? measures[part] : []))) {
     const text = await measure(folder, options);
+    progress("");
     if (text !== "") say(text);
   }
   if (options.json) console.log(JSON.stringify(results, undefined, 2));
@@ -196,6 +199,7 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
 
 function core(options: Options): string {
   const rows = [1, 16, 64, 256].map((batch) => {
+    progress(`core: batches of ${batch}`);
     const runs = Array.from({ length: options.repeats }, () => ({
       raft: benchCore(RaftCore, batch, 1),
       paxos: benchCore(PaxosCore, batch, 1),
@@ -213,6 +217,7 @@ function core(options: Options): string {
 async function journal(folder: string, options: Options): Promise<string> {
   const rows = [];
   for (const batch of [1, 16, 64, 256]) {
+    progress(`journal: batches of ${batch}`);
     const runs = [];
     for (let repeat = 0; repeat < options.repeats; repeat++) runs.push(await benchJournal(folder, batch, 1));
     rows.push({
@@ -239,7 +244,6 @@ async function simulator(): Promise<string> {
     const { perSecond } = await benchSimulator(load, simulatedSeeds[load]);
     rows.push({ load, runs: simulatedSeeds[load], "simulated s/s": Math.round(perSecond) });
   }
-  progress("");
   results["simulator"] = rows;
   return table(`Simulated clusters of five agents, ${cpus().length} processes`, rows);
 }
@@ -262,7 +266,6 @@ async function cluster(folder: string, workload: Workload, options: Options): Pr
   await using peer = etcdVersion() === undefined ? undefined : await contender("etcd", folder);
   const rows = [];
   for (const callers of options.clients) rows.push(await inTurns(callers));
-  progress("");
   results[workload] = rows;
   return table(`${workloads[workload]}: three processes on loopback, one client process`, rows);
 
@@ -318,7 +321,6 @@ const pairs = {
 async function sideBySide(folder: string, part: keyof typeof pairs, options: Options): Promise<string> {
   const pair = pairs[part];
   const rows = await benchSideBySide(folder, pair, options, progress);
-  progress("");
   results[part] = rows;
   const [[usual], [other]] = pair;
   return table(`Durable writes, three processes on loopback: ${other} beside ${usual}, in turns`, rows);
@@ -326,7 +328,6 @@ async function sideBySide(folder: string, part: keyof typeof pairs, options: Opt
 
 async function byzantine(folder: string, isDurable: boolean, options: Options): Promise<string> {
   const rows = await benchByzantine(folder, isDurable, options, progress);
-  progress("");
   const place = isDurable ? "durable" : "in memory";
   results[`byzantine, ${place}`] = rows;
   return table(
@@ -341,7 +342,7 @@ function withDatabases(part: typeof database): typeof database {
       return "Postgres or etcd is not installed.";
     // Postgres runs as another user.
     chmodSync(folder, 0o755);
-    return part(folder, options).finally(() => progress(""));
+    return part(folder, options);
   };
 }
 
@@ -362,7 +363,6 @@ async function takeovers(folder: string, { repeats }: Options): Promise<string> 
 async function redis(folder: string, options: Options): Promise<string> {
   if (redisVersion() === undefined) return "redis-server is not installed.";
   const rows = await benchRedis(folder, options, progress);
-  progress("");
   results["redis"] = rows;
   const titles = Object.entries(redisWorkloads) as [keyof typeof redisWorkloads, string][];
   const durability =
@@ -372,7 +372,6 @@ async function redis(folder: string, options: Options): Promise<string> {
 
 async function crowds(folder: string, options: Options): Promise<string> {
   const tables = await benchCrowds(folder, options, progress);
-  progress("");
   results["crowds"] = tables;
   return Object.entries(tables)
     .map(([title, rows]) => table(title, rows))
@@ -382,7 +381,6 @@ async function crowds(folder: string, options: Options): Promise<string> {
 async function http(folder: string, options: Options): Promise<string> {
   if (etcdVersion() === undefined || !hasWrk()) return "etcd or wrk is not installed.";
   const rows = await benchHttp(folder, options, progress);
-  progress("");
   results["http"] = rows;
   const titles = Object.entries(httpWorkloads) as [keyof typeof httpWorkloads, string][];
   return titles.map(([workload, title]) => table(title, rows[workload])).join("\n");
@@ -391,8 +389,7 @@ async function http(folder: string, options: Options): Promise<string> {
 function quorums(): string {
   const sizes = [1, 2, 3, 4, 5].map((replication) => [replication, Math.max(3, 6 - replication)] as const);
   const rows = sizes.map(([replication, election]) => {
-    progress(`quorums: ${replication} and ${election} of 5`);
-    const { p50Ms, p99Ms, servedShare } = benchQuorums(replication, election);
+    const { p50Ms, p99Ms, servedShare } = benchQuorums(replication, election, progress);
     return {
       "to decide": replication,
       "to elect": election,
@@ -401,7 +398,6 @@ function quorums(): string {
       "served %": Math.round(servedShare * 100),
     };
   });
-  progress("");
   results["quorums"] = rows;
   return table(
     "Quorums of five agents: how long a write takes, and how much of the time they serve while agents come and go",
@@ -422,7 +418,6 @@ async function failover(folder: string, options: Options): Promise<string> {
     const [medianMs, worstMs] = [median(gaps), Math.max(...gaps)].map(Math.round);
     rows.push({ leader: fault, kills: gaps.length, "median ms": medianMs!, "worst ms": worstMs! });
   }
-  progress("");
   results["failover"] = rows;
   return table("From the leader's fault to the next acknowledged write", rows);
 }
@@ -431,7 +426,6 @@ async function rolling(folder: string, options: Options): Promise<string> {
   const gaps = await benchRolling(folder, options.rounds, (done) =>
     progress(`rolling: round ${done}/${options.rounds}`),
   );
-  progress("");
   const rows = restartKinds.map((kind) => ({
     "who ends": kind,
     times: gaps[kind].length,
@@ -448,7 +442,6 @@ const idleSecondsMin = 20;
 async function idle(folder: string, options: Options): Promise<string> {
   const seconds = Math.max(options.seconds, idleSecondsMin);
   const one = await benchIdle(folder, options.groups, seconds, progress);
-  progress("");
   const rows = [
     {
       groups: options.groups,
@@ -465,7 +458,6 @@ async function idle(folder: string, options: Options): Promise<string> {
 
 async function laggard(folder: string, absence: Absence, options: Options): Promise<string> {
   const one = await benchLaggard(folder, absence, options.away, progress);
-  progress("");
   const rows = one.phases.map((phase) => ({
     follower: phase.phase,
     s: Math.round(phase.seconds),
@@ -486,7 +478,6 @@ async function laggard(folder: string, absence: Absence, options: Options): Prom
 
 function gossip({ quick }: Options): string {
   const { text, rows, isOverBudget } = benchGossip(quick ? "quick" : "full", progress);
-  progress("");
   results["gossip"] = rows;
   if (isOverBudget) process.exitCode = 1;
   return text;

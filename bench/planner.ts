@@ -46,8 +46,8 @@ export function benchPlannerSimulated(progress: (line: string) => void): Row[] {
     "voting, 4 of 5": () => simulatedOpinions("voting", 6000),
     "attestation, 4 of 5": () => simulatedOpinions("attestation", 6000),
   };
-  return Object.entries(trials).flatMap(([name, compare]) => {
-    progress(`planner, simulated: ${name}`);
+  return Object.entries(trials).flatMap(([name, compare], at, all) => {
+    progress(`planner, simulated ${at + 1}/${all.length}: ${name}`);
     return rowsOf(name, compare());
   });
 }

@@ -18,13 +18,23 @@ const restlessSeeds = Array.from({ length: 20 }, (_, at) => at + 1);
 const seconds = 30;
 const windowMicros = 100_000;
 
-export function benchQuorums(replicationQuorum: number, electionQuorum: number): QuorumsMeasured {
+export function benchQuorums(
+  replicationQuorum: number,
+  electionQuorum: number,
+  progress: (line: string) => void,
+): QuorumsMeasured {
   const quorums = { replicationQuorum, electionQuorum };
-  const calm = calmSeeds.flatMap((seed) => decisions({ ...worldOf(seed), quorums }));
+  let count = 0;
+  const play = (world: SimulationOptions): readonly Decided[] => {
+    const total = calmSeeds.length + restlessSeeds.length;
+    progress(`quorums: ${replicationQuorum} and ${electionQuorum} of 5, run ${++count}/${total}`);
+    return decisions({ ...world, quorums });
+  };
+  const calm = calmSeeds.flatMap((seed) => play(worldOf(seed)));
   const waits = calm.map(({ waitedMicros }) => waitedMicros / 1000).toSorted((a, b) => a - b);
   const crashes = { everySeconds: 5, lastsSeconds: 5 };
   const served = restlessSeeds.map((seed) => {
-    const restless = decisions({ ...worldOf(seed), quorums, crashes });
+    const restless = play({ ...worldOf(seed), crashes });
     const windows = new Set(restless.map(({ atMicros }) => Math.floor(atMicros / windowMicros)));
     return windows.size / ((seconds * 1_000_000) / windowMicros);
   });
@@ -53,7 +63,7 @@ interface Decided {
   readonly waitedMicros: number;
 }
 
-/** Of all that a leader appended and decided itself while agents came and went. */
+/** The batches that a leader both appended and committed, up to the end of the faults. */
 function decisions(options: SimulationOptions): readonly Decided[] {
   const appendedAt = new Map<number, number>();
   const decided: Decided[] = [];
