@@ -470,7 +470,7 @@ async function laggard(folder: string, absence: Absence, options: Options): Prom
     "leader's disk MB": Math.round(phase.leaderDiskMegabytesMax),
   }));
   results[`laggard, ${absence}`] = one;
-  const what = `A follower ${absence} for ${options.away} s while 4 KB values are written`;
+  const what = `A follower ${absence} for at least ${options.away} s while 4 KB values are written`;
   const missed = `it missed ${Math.round(one.missedMegabytes)} MB`;
   const got = `got snapshots: ${one.snapshots}, of ${Math.round(one.stateMegabytes)} MB`;
   return table(`${what}: ${missed}, ${got}`, rows);
