@@ -28,12 +28,13 @@ import {
   createClusterFolder,
   readAgentFolder,
 } from "../../src/cli/cluster/cluster-folder.ts";
+import { localAgents } from "../../src/cli/cluster/free-ports.ts";
 import { run } from "../../src/cli/program.ts";
-import { agentId } from "../../src/core/ids.ts";
 import { limits } from "../../src/core/limits.ts";
+import type { GroupChoice } from "../../src/files/cluster-file.ts";
 import { LockHolder } from "../../src/files/folder-lock.ts";
 import { serveHttp } from "../../src/http/entry.ts";
-import { freePort, removeInUse } from "../support/runtime.ts";
+import { freePort, removeInUse, until } from "../support/runtime.ts";
 
 export const root: string = fileURLToPath(new URL("../..", import.meta.url));
 const todaysProgram = join(root, "dist/cli/quorate.cjs");
@@ -140,6 +141,27 @@ function onlyAsks(args: readonly string[]): boolean {
   return asks.has(name) && !isNewAgent && !needProcess.has(`${name} ${what}`);
 }
 
+/** As the options of `quorate up`. An existing folder keeps its agents and their mechanism. */
+interface ServeOptions extends GroupChoice {
+  readonly agents?: number;
+  readonly data?: string;
+}
+
+async function startAgentIn(dataDir: string): Promise<AgentRuntime> {
+  const { id, file } = readAgentFolder(dataDir);
+  const { cluster, agents: peers } = file;
+  const listen = peers.find((peer) => peer.id === id)!.address;
+  return AgentRuntime.start({
+    id,
+    dataDir,
+    cluster,
+    listen,
+    peers,
+    groups: [mainGroup(file)],
+    http: serveHttp(),
+  });
+}
+
 let newestFolder = "";
 
 /** A temporary folder, and commands that run in it. */
@@ -147,7 +169,7 @@ export class Workplace implements AsyncDisposable {
   readonly folder: string = mkdtempSync(join(tmpdir(), "quorate-cli-"));
   readonly #running: Running[] = [];
   readonly #program: string;
-  #served: AgentRuntime | undefined;
+  readonly #served: AgentRuntime[] = [];
   #lastWithToken: Promise<unknown> = Promise.resolve();
 
   /** `program`: an earlier release's `quorate`, instead of the current one. */
@@ -245,23 +267,31 @@ export class Workplace implements AsyncDisposable {
   }
 
   /**
-   * Like `up` with one agent, but the agent runs in this process, which saves a second of CPU. Not for tests that stop the agent, or that
-   * block this process while a command needs it.
+   * Like `up`, but the agents run in this process, which saves half a second of CPU for `up` and for each of them. Not for tests that signal
+   * them, as `down` does, or that block this process while a command needs them.
    */
-  async serve(): Promise<void> {
-    const [id, listen] = [agentId("agent_1"), `127.0.0.1:${await freePort()}`];
-    const folder = join(this.folder, ".quorate");
-    await createClusterFolder(folder, [{ id, address: listen }]);
-    const dataDir = join(folder, id);
-    const groups = [mainGroup(readAgentFolder(dataDir).file)];
-    this.#served = await AgentRuntime.start({ id, dataDir, listen, groups, http: serveHttp() });
-    await this.statusWithLeader();
+  async serve({ agents = 1, data = ".quorate", ...choice }: ServeOptions = {}): Promise<void> {
+    const folder = join(this.folder, data);
+    if (!existsSync(folder))
+      await createClusterFolder(folder, await localAgents(agents, await freePort(agents)), { choice });
+    for (const dataDir of agentFoldersIn(folder)) this.#served.push(await startAgentIn(dataDir));
+    await until(
+      () => this.#served.every(({ links }) => links.every(({ up }) => up)),
+      "all have met",
+      commandMsMax,
+    );
+    await this.statusWithLeader("--data", folder);
+  }
+
+  /** Stops the agents of `serve`. Their data stays. */
+  async stopServing(): Promise<void> {
+    await Promise.all(this.#served.splice(0).map(async (agent) => agent.close()));
   }
 
   /** The status, once it names a leader. On a busy machine, an election can happen at any time. */
-  async statusWithLeader(): Promise<Record<string, unknown>> {
+  async statusWithLeader(...args: readonly string[]): Promise<Record<string, unknown>> {
     for (;;) {
-      const status = await this.json(["status"]);
+      const status = await this.json(["status", ...args]);
       if (status["leader"] !== null) return status;
       await sleep(20);
     }
@@ -281,7 +311,7 @@ export class Workplace implements AsyncDisposable {
     for (const running of this.#running.toReversed()) {
       if (running.child.exitCode === null && running.child.signalCode === null) await running.end("SIGTERM");
     }
-    await this.#served?.close();
+    await this.stopServing();
     // Agents in the background are not our children.
     for (const path of agentFoldersIn(join(this.folder, ".quorate"))) {
       const holder = await LockHolder.of(path);
