@@ -24,9 +24,7 @@ test(
       return agent;
     };
     const as = async (token: unknown, ...args: readonly string[]) =>
-      place.runProcess([...args, "--agent", address, "--keys", "keys/authority.crt"], "", {
-        QUORATE_ACCESS_TOKEN: String(token),
-      });
+      place.runAs(String(token), [...args, "--agent", address, "--keys", "keys/authority.crt"]);
     const first = await start("fleet/a");
     const { token: admin } = await place.json([
       "access",

@@ -54,7 +54,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       const agents = await start();
       const { leader } = await place.statusWithLeader();
       const steps = commands.map(async (words) =>
-        place.runProcess(["vote", ...words, "--timeout", "20s", "--json"]),
+        place.run(["vote", ...words, "--timeout", "20s", "--json"]),
       );
       process.kill(agents.find(({ id }) => id === leader)!.pid, "SIGKILL");
       for (const { code, stdout, stderr } of await Promise.all(steps)) {
