@@ -2,7 +2,7 @@
  * Goal: after `quorate setup`, the second edit of a file is refused. Method: the commands that it writes into the
  * settings, run as Claude Code 2.1 and Codex 0.177 run them, with the events that these send, on a real repository.
  */
-import { execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import {
   chmodSync,
   existsSync,
@@ -15,9 +15,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import * as v from "valibot";
 import { expect, test, vi } from "vitest";
 
+import { run as quorate } from "../../src/cli/program.ts";
 import { allGone, Running, Workplace } from "./harness.ts";
 import { host } from "./mcp-client.ts";
 
@@ -43,8 +45,14 @@ async function project(place: Workplace, ...flags: readonly string[]) {
   git("add", ".");
   git("commit", "-qm", "first");
   const home = homeOf(place);
+  const environment = {
+    CLAUDE_CONFIG_DIR: join(home.HOME, ".claude"),
+    CODEX_HOME: join(home.HOME, ".codex"),
+  };
+  const silent = { write: () => true };
+  const world = { out: silent, err: silent, environment };
   for (const name of ["claude-code", "codex"])
-    await place.runProcess(["setup", name, "--yes", ...flags], "", home);
+    expect(await quorate(["setup", name, "--yes", ...flags], world, new AbortController().signal)).toBe(0);
   let calls = 0;
   /** `isOwnHost`: this process acts as the session's Claude Code. */
   return (id: string, { cwd = place.folder, settings = ".claude/settings.json", isOwnHost = false } = {}) => {
@@ -322,7 +330,7 @@ test("a project below another repository with submodules, like a home folder, is
 
 test("an agent that was removed refuses hooks at once, so that a member answers", slow, async () => {
   await using place = new Workplace();
-  await place.up("--agents", "3");
+  await place.serve({ agents: 3 });
   await place.json(["members", "remove", "agent_1"]);
   const event = JSON.stringify({ session_id: "a", cwd: place.folder, hook_event_name: "SessionStart" });
   const ask = [
@@ -333,7 +341,7 @@ test("an agent that was removed refuses hooks at once, so that a member answers"
     event,
     "http://localhost/v1/hooks/claude",
   ];
-  const answer = (): string => execFileSync("curl", ask, { encoding: "utf8" });
+  const answer = async (): Promise<string> => (await promisify(execFile)("curl", ask)).stdout;
   await expect.poll(answer, { timeout: 30_000 }).toContain("agent_1 is not a member");
 });
 
@@ -389,7 +397,7 @@ test("the hooks of a worktree find an agent in the same subfolder of the main on
   git("worktree", "add", "-q", "trees/one");
   const cwd = join(place.folder, "trees/one/app/src");
   mkdirSync(cwd, { recursive: true });
-  await place.up("--agents", "1", "--data", "app/.quorate");
+  await place.serve({ data: "app/.quorate" });
   await session("ann", { cwd }).edit("a.ts");
   expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
 });
@@ -401,7 +409,7 @@ test("the hooks of a submodule's worktree find the agent of the repository aroun
   git("-C", "app", "-c", "protocol.file.allow=always", "submodule", "add", place.folder, "sub");
   const cwd = join(place.folder, "trees/one");
   git("-C", "app/sub", "worktree", "add", "-q", cwd);
-  await place.up("--agents", "1", "--data", "app/.quorate");
+  await place.serve({ data: "app/.quorate" });
   await session("ann", { cwd }).edit("a.ts");
   expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
 });
