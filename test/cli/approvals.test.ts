@@ -11,9 +11,8 @@ import { atTerminal, Workplace } from "./harness.ts";
 const pay = (cents: number, then = "true"): string[] => ["--", "sh", "-c", `echo ${cents} >> paid; ${then}`];
 const paid = (): string => (existsSync("paid") ? readFileSync("paid", "utf8") : "");
 
-/** An agent with a rule for refunds, and the tokens of its admin, of ann, and of a bot that is one of the approvers. */
+/** Sets a rule for refunds. Returns the tokens of the admin, of ann, and of a bot that is one of the approvers. */
 async function withRule(place: Workplace) {
-  await place.up("--agents", "1");
   const set = await place.json(["gates", "rule", "refund:*", "--needs", "1", "--of", "ann, bob;bot"]);
   expect(set).toMatchObject({ approvers: ["ann", "bob", "bot"], needed: 1, admin: { name: "admin" } });
   const admin = (set["admin"] as { token: string }).token;
@@ -30,6 +29,7 @@ async function withRule(place: Workplace) {
 
 test("a bot with a shell can't pay without approval", { timeout: 100_000 }, async () => {
   await using place = new Workplace();
+  await place.up();
   const { admin, ann, bot, nobody, url } = await withRule(place);
   expect(
     await bot("once", "refund:17", "--ask", "--as", "other", "--approver", "eve", ...pay(42)),
@@ -100,6 +100,7 @@ test(
   { timeout: 60_000 },
   async () => {
     await using place = new Workplace();
+    await place.serve();
     const { tokens, url } = await withRule(place);
     await using bot = await connect({ token: tokens.bot, name: "bot" });
     await using ann = await connect({ token: tokens.ann, name: "ann" });
@@ -158,6 +159,7 @@ test.runIf(process.platform === "linux")(
   { timeout: 60_000 },
   async () => {
     await using place = new Workplace();
+    await place.serve();
     const { tokens } = await withRule(place);
     await place.run(["once", "refund:1", "--ask", "--", "true"]);
     const environment = { TERM: "dumb", QUORATE_ACCESS_TOKEN: tokens.ann };
@@ -216,6 +218,7 @@ test("the first rule signs out browsers that signed in before it", { timeout: 60
 
 test("the QR code of a login has its link", { timeout: 60_000 }, async () => {
   await using place = new Workplace();
+  await place.serve();
   const { ann } = await withRule(place);
   const { stdout } = await ann("login", "ann", "--url", "https://quorate.example.com:7101/");
   const lines = stdout.split("\n").filter((line) => /^[█▀▄ ]+$/.test(line));

@@ -12,12 +12,12 @@ const missing = await missingPackage(["python3-cryptography"]);
 
 test("a restore with --gates-from keeps a later revocation", { timeout: 90_000 }, async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   const about = ["ab".repeat(32), "--says", "clean"];
   const { id } = await place.json(["attest", "affirm", ...about, "--as", "ann"]);
   await place.json(["backup", "all.backup"]);
   await place.json(["attest", "revoke", String(id), "wrong", "--as", "ann"]);
-  await place.run(["down"]);
+  await place.stopServing();
   const restore = async (...more: string[]) => place.run(["restore", "all.backup", "--data", ...more]);
   expect((await restore("old")).stdout).toContain("statements that were revoked since then count again");
   expect((await restore("none", "--gates-from", ".")).stderr).toContain("no data of the group main in .");
@@ -25,7 +25,7 @@ test("a restore with --gates-from keeps a later revocation", { timeout: 90_000 }
     code: 0,
     stdout: /, roles and/,
   });
-  await place.up("--data", "again");
+  await place.serve({ data: "again" });
   expect(
     (await place.run(["attest", "explain", ...about, "--policy", "ann", "--data", "again"])).stdout,
   ).toMatch(/ann +revoked/);
@@ -36,7 +36,7 @@ async function voteAmong(place: Workplace, ids: readonly string[], mechanism: st
   const port = await freePort(ids.length);
   const agents = ids.map((id, at) => `${id}=127.0.0.1:${port + at}`);
   await place.json(["init", ...agents, "--mechanism", mechanism, "--data", ".quorate", "--keys", "keys"]);
-  await place.up();
+  await place.serve();
   await place.json(["vote", "open", "merge", "Merge?", "--voters", "ann", "--signed"]);
   await place.json(["vote", "cast", "merge", "yes", "--as", "ann"]);
 }
@@ -58,7 +58,7 @@ test("with pbft and keys, one agent's folder leads to all signers", { timeout: 9
 
 test("once says that it waits for statements, and a gate in doubt or never used has no receipt", async () => {
   await using place = new Workplace();
-  await place.up("--agents", "1");
+  await place.serve();
   await place.run(["once", "refund:1", "--", "false"]);
   expect((await place.run(["gates", "receipt", "refund:1"])).stderr).toContain("may or may not have run");
   await place.json(["gates", "rule", "release:*", "--says", "clean", "--policy", "ann"]);

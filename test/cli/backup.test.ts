@@ -78,10 +78,10 @@ describe("backup and restore", { timeout: 60_000 }, () => {
 
   test("agents created by hand can start from a backup, too", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "1");
+    await place.serve();
     expect(await place.run(["put", "k", '"v"'])).toMatchObject({ code: 0 });
     expect(await place.run(["backup", "b"])).toMatchObject({ code: 0 });
-    expect(await up.end()).toBe(0);
+    await place.stopServing();
     const { port, server } = await takePort();
     await new Promise((resolve) => server.close(resolve));
     const init = ["init", "--id", "a", "--listen", `127.0.0.1:${port}`, "--data", "a", "--from"];
@@ -169,10 +169,10 @@ describe("backup and restore", { timeout: 60_000 }, () => {
 
   test("`init` makes a whole cluster from a backup, on this machine without keys, and says so", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "1");
+    await place.serve();
     expect(await place.run(["put", "k", "7"])).toMatchObject({ code: 0 });
     expect(await place.run(["backup", "b"])).toMatchObject({ code: 0 });
-    expect(await up.end()).toBe(0);
+    await place.stopServing();
     const port = await freePort(3);
     const fleet = ["a", "b", "c"].map((id, at) => `${id}=127.0.0.1:${port + at}`);
     const made = await place.run(["init", ...fleet, "--data", "fleet", "--from", "b"]);
@@ -224,7 +224,7 @@ describe("backup and restore", { timeout: 60_000 }, () => {
       ["again", [...init, "--from", "b", "--gates-from", "r/agent_1"]],
     ] as const) {
       expect(await place.run(make)).toMatchObject({ code: 0, stderr: "" });
-      const restored = await place.up("--data", data);
+      await place.serve({ data });
       const at = ["--data", data];
       expect(await place.run(["get", "k", ...at])).toMatchObject({ stdout: "1\n" });
       expect(await place.run([...pay.slice(0, 2), ...at, ...pay.slice(2)])).toMatchObject({ code: 0 });
@@ -232,23 +232,23 @@ describe("backup and restore", { timeout: 60_000 }, () => {
       expect(await place.run([...order, '{"pay": "bob"}', ...at])).toMatchObject({ code: 0 });
       expect((await place.run([...order, '{"pay": "eve"}', ...at])).stderr).toContain("REJECTED");
       expect(await place.json(["queue", "list", ...at])).toMatchObject({ queues: [{ ready: 1 }] });
-      expect(await restored.up.end()).toBe(0);
+      await place.stopServing();
     }
     // A cluster from an older backup lacks gates that this one has.
-    const again = await place.up();
+    await place.serve();
     await place.json(["backup", "later"]);
-    expect(await again.up.end()).toBe(0);
+    await place.stopServing();
     expectRefused(
       await place.run(["restore", "later", "--data", "x", "--gates-from", "without"]),
       1,
       "DATA_FOREIGN",
     );
     // A backup of another group.
-    const other = await place.up("--data", "other");
+    await place.serve({ data: "other" });
     for (const value of ["1", "2", "3", "4"]) {
       expect(await place.run(["put", "k", value, "--data", "other"])).toMatchObject({ code: 0 });
     }
-    expect(await other.up.end()).toBe(0);
+    await place.stopServing();
     expectRefused(await place.run(from("other", "x")), 1, "DATA_FOREIGN");
     const fresh = await place.up("--data", "other", "--fresh", "--yes");
     expect(await fresh.up.end()).toBe(0);
@@ -257,10 +257,10 @@ describe("backup and restore", { timeout: 60_000 }, () => {
 
   test("wrong files, folders and options are refused, and nothing is created", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "1");
+    await place.serve();
     expect(await place.run(["put", "k", "1"])).toMatchObject({ code: 0 });
     expect(await place.run(["backup", "b"])).toMatchObject({ code: 0 });
-    expect(await up.end()).toBe(0);
+    await place.stopServing();
     const whole = readFileSync(join(place.folder, "b"));
     writeFileSync(join(place.folder, "cut"), whole.subarray(0, whole.length - 10));
     writeFileSync(join(place.folder, "longer"), Buffer.concat([whole, Buffer.from("more")]));

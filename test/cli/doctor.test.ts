@@ -92,8 +92,8 @@ describe("doctor", { timeout: 60_000 }, () => {
 
   test("every damaged folder is reported with what to do", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "3");
-    expect(await up.end()).toBe(0);
+    await place.serve({ agents: 3 });
+    await place.stopServing();
     const folder = join(place.folder, ".quorate");
     rmSync(join(folder, "agent_1"), { recursive: true });
     rmSync(join(folder, "agent_2/journal"), { recursive: true });
@@ -116,7 +116,7 @@ describe("doctor", { timeout: 60_000 }, () => {
 
   test("agents can be given by address, and one folder by name", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "2");
+    await place.serve({ agents: 2 });
     const { agents } = (await place.json(["status"])) as unknown as { agents: { address: string }[] };
     const byAddress = await page(place, "--agent", agents[0]?.address ?? "");
     // The first agent names the other one.
@@ -125,7 +125,6 @@ describe("doctor", { timeout: 60_000 }, () => {
     const byFolder = await page(place, "--data", ".quorate/agent_2");
     expect(byFolder.page.findings.map(({ what }) => what)).toContain("2 of 2 agents answer");
     expect(byFolder.page.findings.some(({ of }) => of === "agent_1")).toBe(false);
-    expect(await up.end()).toBe(0);
   });
 
   test("says that an agent was removed, whether it knows that or not, and does not blame the network", async () => {

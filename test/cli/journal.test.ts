@@ -72,10 +72,10 @@ describe("journal check", { timeout: 60_000 }, () => {
 
   test("a missing snapshot or journal is reported, and neither the check nor a start creates a journal anew", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "1");
+    await place.serve();
     // A backup takes a snapshot.
     expect(await place.run(["backup", "saved"])).toMatchObject({ code: 0 });
-    expect(await up.end()).toBe(0);
+    await place.stopServing();
     expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
     rmSync(join(place.folder, ".quorate/agent_1/snapshots"), { recursive: true });
     const check = await place.run(["journal", "check"]);
@@ -98,10 +98,10 @@ describe("journal check", { timeout: 60_000 }, () => {
 
   test("all journals are checked, even if one is lost, damaged or has no folder", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "5");
+    await place.serve({ agents: 5 });
     for (const value of ["1", "2", "3"])
       expect(await place.run(["put", "k", value])).toMatchObject({ code: 0 });
-    expect(await up.end()).toBe(0);
+    await place.stopServing();
     const folder = join(place.folder, ".quorate");
     rmSync(join(folder, "agent_1/journal"), { recursive: true });
     rmSync(join(folder, "agent_2"), { recursive: true });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { freePort, until } from "../support/runtime.ts";
-import { Workplace, allGone, steady, type Running } from "./harness.ts";
+import { Workplace, steady, type Running } from "./harness.ts";
 
 interface Listed {
   readonly leader: string | null;
@@ -148,7 +148,7 @@ describe("quorate members", { timeout: 120_000 }, () => {
 
   test("no agents are started for more voters than a group can have", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const { code, stderr } = await place.run(["members", "add", "b", "c", "d", "e", "f", "g", "h"]);
     expect([code, stderr]).toEqual([2, expect.stringContaining("at most 7 voters")]);
     expect(existsSync(".quorate/b")).toBe(false);
@@ -187,15 +187,14 @@ describe("quorate members", { timeout: 120_000 }, () => {
 
   test("pitfall 26: an agent whose disk was wiped is not let in as the voter that it was, and comes back as a learner", async () => {
     await using place = new Workplace();
-    const { up, pids } = await place.up("--agents", "3");
+    await place.serve({ agents: 3 });
     await place.json(["put", "k", "1"]);
     // Members recognize a founder by the first key that it shows, so each must have met it.
     const met = (id: string): string => join(place.folder, ".quorate", id, "peers.json");
     const hasMet = (path: string): boolean =>
       existsSync(path) && /"keys": \{[^}]*"agent_3"/.test(readFileSync(path, "utf8"));
     await until(() => ["agent_1", "agent_2"].every((id) => hasMet(met(id))), "both have met agent_3");
-    await up.end();
-    await allGone(pids);
+    await place.stopServing();
     const folder = join(place.folder, ".quorate", "agent_3");
     const identity = JSON.parse(readFileSync(join(folder, "identity.json"), "utf8")) as { cluster: string };
     const file = JSON.parse(readFileSync(join(folder, "cluster.json"), "utf8")) as {

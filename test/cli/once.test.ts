@@ -180,7 +180,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
 
   test("ends at a second signal although nobody reads its output", async () => {
     await using place = new Workplace();
-    await place.up();
+    await place.serve();
     const script = "head -c 100000 /dev/zero; echo full under $PPID. >&2; exec sleep 55";
     const unread = ["bash", "-c", `mkfifo unread; "$@" 1<>unread; exit $?`, "bash"];
     const running = place.start(["once", "report", "--", "sh", "-c", script], {}, unread);

@@ -223,7 +223,7 @@ describe("from one agent to three", { timeout: 120_000 }, () => {
 
   test("the advice to stop a removed agent names its folder", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "2");
+    await place.serve({ agents: 2 });
     process.chdir("..");
     const removed = await place.run([
       "members",

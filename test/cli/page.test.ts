@@ -18,16 +18,15 @@ import { expectSound, newContext, open, press, shows, withBrowser } from "../sup
 const missing = await missingChromium();
 const markup = `<img src=x onerror="document.title='hacked'"><b>'&amp;`;
 
-/** Agents with a rule for refunds, and a bot. */
-async function withRule(place: Workplace, agents: number) {
-  const { pids } = await place.up("--agents", String(agents));
+/** Sets a rule for refunds, which makes an admin. */
+async function withRule(place: Workplace) {
   const { admin } = (await place.json(["gates", "rule", "refund:*", "--needs", "1", "--of", "ann,bob"])) as {
     admin: { token: string };
   };
   const asAdmin = async (...args: string[]): Promise<string> => (await place.runAs(admin.token, args)).stdout;
   const linkFor = async (name: string, ...more: string[]): Promise<string> =>
     (JSON.parse(await asAdmin("login", name, "--json", ...more)) as { link: string }).link;
-  return { pids, asAdmin, linkFor };
+  return { asAdmin, linkFor };
 }
 
 async function signedIn(link: string, options: object = phone): Promise<Page> {
@@ -50,7 +49,8 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("signs a phone in once, and takes approvals and refusals of exactly what it shows", async () => {
     await using place = new Workplace();
-    const { linkFor, asAdmin } = await withRule(place, 1);
+    await place.up();
+    const { linkFor, asAdmin } = await withRule(place);
     await using bot = await connect({ name: markup });
     const { gates } = bot.group().state;
     const refund = async (name: string, cents: number) =>
@@ -125,7 +125,8 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("takes ballots, settles gates in doubt and dead letters, and releases what is held, in dark mode", async () => {
     await using place = new Workplace();
-    const { linkFor, asAdmin } = await withRule(place, 1);
+    await place.up();
+    const { linkFor, asAdmin } = await withRule(place);
     await using bot = await connect({ name: markup });
     await using other = await connect({ name: "patient" });
     const { gates, motions, queues, leases, areas } = bot.group().state;
@@ -199,7 +200,8 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("does only what a person saw and meant, and says when it did nothing", async () => {
     await using place = new Workplace();
-    const { linkFor, asAdmin } = await withRule(place, 1);
+    await place.up();
+    const { linkFor, asAdmin } = await withRule(place);
     await using bot = await connect({ name: "bot" });
     const { gates, motions, queues } = bot.group().state;
     const motion = { question: "Go?", choices: ["yes", "no"], voters: ["ann"] };
@@ -290,7 +292,8 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("judges a yes anew after the one before was turned down", async () => {
     await using place = new Workplace();
-    const { linkFor, asAdmin } = await withRule(place, 1);
+    await place.serve();
+    const { linkFor, asAdmin } = await withRule(place);
     await using bot = await connect();
     const askFor = async (cents: number) =>
       bot.group().state.gates.once("refund:1", cents, () => {}, { whenAsked: "return" });
@@ -313,7 +316,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("keeps spaces, tells when its data is old, and calls no group well whose members don't answer", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     const { url } = (await place.json(["status", "--url"])) as { url: string };
     await place.json(["vote", "open", "go", "Two  spaces", "--voters", "http"]);
     const page = await open(await newContext(), url);
@@ -330,7 +333,8 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("works behind a proxy with a prefix, and sends its token to no other prefix", async () => {
     await using place = new Workplace();
-    const { linkFor } = await withRule(place, 1);
+    await place.serve();
+    const { linkFor } = await withRule(place);
     const link = await linkFor("ann");
     const context = await newContext();
     await context.route("**", async (route) => {
@@ -347,7 +351,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("says why it can't approve a gate whose name a browser drops from paths", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     const { url } = (await place.json(["status", "--url"])) as { url: string };
     await using bot = await connect({ name: "bot" });
     const page = await open(await newContext(), url);
@@ -369,7 +373,8 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
   test("says who leads, why nothing is decided, and when the connection is lost", async () => {
     await using place = new Workplace();
-    const { linkFor, pids } = await withRule(place, 3);
+    const { pids } = await place.up("--agents", "3");
+    const { linkFor } = await withRule(place);
     const { leader, agents } = (await place.statusWithLeader()) as {
       leader: string;
       agents: { id: string; address: string }[];

@@ -6,7 +6,7 @@ test("quorate plan measures running agents, and refuses impossible demands and i
   await using place = new Workplace();
   const stakes = ["plan", "--disagreement", "never", "--delay", "1"];
   expect(await place.run([...stakes, "--measure"])).toMatchObject({ code: 1, stderr: /quorate up/ });
-  await place.up("--agents", "3");
+  await place.serve({ agents: 3 });
   const { mechanism, measured } = await place.json([...stakes, "--measure"]);
   expect([mechanism, Object.keys(measured as object).length]).toEqual(["raft", 5]);
   expect(await place.run([...stakes, "--deadline", "0.5ms"])).toMatchObject({

@@ -30,7 +30,7 @@ async function refusalOf(place: Workplace, ...args: readonly string[]): Promise<
 describe("proofs", { timeout: 120_000 }, () => {
   test("a certificate is fetched from the agents, and verified without them", async () => {
     await using place = new Workplace();
-    const { up } = await place.up(...byPbft);
+    await place.serve({ agents: 4, mechanism: "pbft" });
     await place.json(["put", "model", "v42"]);
     await place.json(["propose", '{"pay":"bob"}', "--request-id", "order-17"]);
 
@@ -48,7 +48,7 @@ describe("proofs", { timeout: 120_000 }, () => {
     expect(await refusalOf(place, "cert", "get", "nobody")).toContain("NO_SUCH_KEY");
     expect(await refusalOf(place, "cert", "get", "--index", "1")).toContain("one of the group's own");
     expect(await refusalOf(place, "cert", "get")).toContain("Name one decision.");
-    await up.end();
+    await place.stopServing();
 
     const verdict = await place.json(["cert", "verify", "order.cert", "--offline", "--members", members]);
     expect(verdict).toMatchObject({ kind: "valid", value: { pay: "bob" }, requestId: "order-17" });
@@ -71,10 +71,10 @@ describe("proofs", { timeout: 120_000 }, () => {
     expect(await refusalOf(place, "cert", "verify", "some.cert", "--members", "gone.json")).toContain(
       "gone.json",
     );
-    const { up } = await place.up("--agents", "1");
+    await place.serve();
     await place.json(["put", "k", "1"]);
     expect(await refusalOf(place, "cert", "get", "k")).toContain("don't sign decisions");
-    await up.end();
+    await place.stopServing();
     expect(await refusalOf(place, "cert", "verify", "some.cert")).toContain("no key of agent_1");
     expect((await place.run(["evidence"])).stdout).toBe("No member is proven to have lied.\n");
     mkdirSync(join(".quorate", "agent_1", "evidence"));
@@ -86,7 +86,7 @@ describe("proofs", { timeout: 120_000 }, () => {
 describe("with pbft", { timeout: 120_000 }, () => {
   test("unsupported commands are refused with an alternative, and leave nothing behind", async () => {
     await using place = new Workplace();
-    const { up } = await place.up(...byPbft);
+    await place.serve({ agents: 4, mechanism: "pbft" });
     const { agents } = (await place.json(["status"])) as { agents: { address: string }[] };
     const target = agents[0]?.address ?? "";
     const own = ["--id", "z", "--listen", "127.0.0.1:7411", "--data", "z"];
@@ -96,7 +96,7 @@ describe("with pbft", { timeout: 120_000 }, () => {
     expect(await refusalOf(place, "backup", "b.snapshot")).toContain("quorate cert get");
     const { leader } = await place.json(["status"]);
     expect(await refusalOf(place, "transfer", "--to", String(leader))).toContain("the members lead in turn");
-    await up.end();
+    await place.stopServing();
 
     const folder = join(".quorate", "agent_1");
     expect(await refusalOf(place, "recover", "--data", folder)).toContain("Start the others again");
@@ -122,7 +122,8 @@ describe("with pbft", { timeout: 120_000 }, () => {
 
   test("an agent that forgot what it signed is detected, and the others go on", async () => {
     await using place = new Workplace();
-    await (await place.up(...byPbft)).up.end();
+    await place.serve({ agents: 4, mechanism: "pbft" });
+    await place.stopServing();
     const names = ["agent_1", "agent_2", "agent_3", "agent_4"];
     const agents = await Promise.all(names.map(async (name) => startAgent(place, name)));
     await place.json(["put", "k", "1", "--timeout", "50s"]);
@@ -160,9 +161,9 @@ describe("with pbft", { timeout: 120_000 }, () => {
 
   test("their ports can be changed as with other mechanisms", async () => {
     await using place = new Workplace();
-    const first = await place.up(...byPbft);
+    await place.serve({ agents: 4, mechanism: "pbft" });
     await place.json(["put", "k", "1"]);
-    await first.up.end();
+    await place.stopServing();
     const port = String(await freePort(8));
     const second = await place.up("--port", port);
     expect(await place.json(["get", "k"])).toMatchObject({ value: 1 });

@@ -62,7 +62,7 @@ describe("propose", { timeout: 60_000 }, () => {
 
   test("one value, stdin, an invalid file, and an unknown agent", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "1");
+    await place.serve();
     expect(await place.run(["propose", '{"pay":5}'])).toMatchObject({
       code: 0,
       stdout: 'decided: {"pay":5}\n',
@@ -102,6 +102,5 @@ describe("propose", { timeout: 60_000 }, () => {
         stdout: "decided: 7\n",
       });
     }
-    expect(await up.end()).toBe(0);
   });
 });

@@ -49,10 +49,9 @@ async function steadyAgents(place: Workplace): Promise<number[]> {
 describe("a damaged journal", { timeout: 120_000 }, () => {
   test("is repaired by the others: its agent is removed, starts empty, catches up and votes again", async () => {
     await using place = new Workplace();
-    const first = await place.up("--agents", "3");
+    await place.serve({ agents: 3 });
     for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
-    await first.up.end();
-    await allGone(first.pids);
+    await place.stopServing();
     rot(join(place.folder, ".quorate", "agent_3", "journal"));
 
     await place.up();
@@ -167,10 +166,9 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
 
   test("of a single agent is an error, and nothing is created anew", async () => {
     await using place = new Workplace();
-    const { up, pids } = await place.up("--agents", "1");
+    await place.serve();
     for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
-    await up.end();
-    await allGone(pids);
+    await place.stopServing();
     rot(join(place.folder, ".quorate", "agent_1", "journal"));
     const { code, stderr } = await place.run(["agent", "--data", join(".quorate", "agent_1")]);
     expect(code).toBe(1);

@@ -86,7 +86,7 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
 
   test("a command that lacks descriptors is not run, and the hint names the limit", async () => {
     await using place = new Workplace();
-    await place.up("--agents", "1");
+    await place.serve();
     const worker = place.start(["queue", "work", "mail", "--json", "--", "true"]);
     await place.json(["queue", "enqueue", "mail", "first"]);
     await worker.shows(/"exitCode":0/);

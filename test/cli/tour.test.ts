@@ -132,8 +132,8 @@ describe("the tour", { timeout: 90_000 }, () => {
 
   test("a folder with another number of agents is not used", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "1");
-    await up.end();
+    await place.serve();
+    await place.stopServing();
     const other = await place.run(["tour"]);
     expect(other.code).toBe(1);
     expect(other.stderr).toContain("holds 1 agent, not the 4 of the tour");

@@ -117,7 +117,8 @@ describe("up", { timeout: 60_000 }, () => {
 
   test("--fresh with a wrong quorum leaves the data where it is", async () => {
     await using place = new Workplace();
-    await (await place.up()).up.end();
+    await place.serve();
+    await place.stopServing();
     expect(await place.run(["up", "--fresh", "--yes", "--election-quorum", "5"])).toMatchObject({ code: 2 });
     expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
   });
@@ -300,9 +301,9 @@ test(
 describe("a member whose data is gone", { timeout: 60_000 }, () => {
   test("is reported in one line while the others are a majority, and not created anew", async () => {
     await using place = new Workplace();
-    const first = await place.up("--agents", "3");
+    await place.serve({ agents: 3 });
     await place.json(["put", "kept", "yes"]);
-    await first.up.end();
+    await place.stopServing();
     // The first agent, to show that the others' folders name the cluster as well.
     rmSync(join(place.folder, ".quorate/agent_1"), { recursive: true });
 
@@ -340,9 +341,9 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
 
   test("is not needed, and then not reported, once it was removed from the group", async () => {
     await using place = new Workplace();
-    const first = await place.up("--agents", "2");
+    await place.serve({ agents: 2 });
     await place.json(["members", "remove", "agent_2"]);
-    await first.up.end();
+    await place.stopServing();
     rmSync(join(place.folder, ".quorate/agent_2/cluster.json"));
     await (await place.up()).up.end();
     rmSync(join(place.folder, ".quorate/agent_2"), { recursive: true });
@@ -354,9 +355,9 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
 
   test("is not needed if it is a learner, and no learner stands in for a voter", async () => {
     await using place = new Workplace();
-    const first = await place.up("--agents", "2");
+    await place.serve({ agents: 2 });
     await place.json(["members", "demote", "agent_2"]);
-    await first.up.end();
+    await place.stopServing();
     const file = join(place.folder, ".quorate/agent_1/cluster.json");
     renameSync(file, "kept");
     expect((await place.run(["up"])).stderr).toContain("0 of 1 agents run, but 1 is needed. agent_1: ");
@@ -367,8 +368,8 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
 
   test("stops up if the others are not a majority, with their number and what to do", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "3");
-    await up.end();
+    await place.serve({ agents: 3 });
+    await place.stopServing();
     for (const id of ["agent_1", "agent_3"]) {
       rmSync(join(place.folder, ".quorate", id), { recursive: true });
     }
@@ -398,9 +399,9 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
 
   test("a single agent that lacks just a file: nothing is created in its place", async () => {
     await using place = new Workplace();
-    const first = await place.up("--agents", "1");
+    await place.serve();
     await place.json(["put", "kept", "yes"]);
-    await first.up.end();
+    await place.stopServing();
     const path = join(place.folder, ".quorate/agent_1/identity.json");
     const identity = readFileSync(path);
     rmSync(path);
@@ -414,8 +415,8 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
 
   test("counts as lost if just one file is missing or wrong, and is back once the file is restored", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "3");
-    await up.end();
+    await place.serve({ agents: 3 });
+    await place.stopServing();
     for (const [name, damage] of [
       ["identity.json", (path: string) => rmSync(path)],
       ["cluster.json", (path: string) => writeFileSync(path, "nonsense")],
@@ -440,9 +441,9 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
 describe("an agent that lost its disk and joined anew by hand", { timeout: 60_000 }, () => {
   test("starts with the others at its new address; ports that the group has decided can't be changed", async () => {
     await using place = new Workplace();
-    const first = await place.up("--agents", "3");
+    await place.serve({ agents: 3 });
     await place.json(["put", "kept", "yes"]);
-    await first.up.end();
+    await place.stopServing();
     rmSync(join(place.folder, ".quorate/agent_1"), { recursive: true });
 
     const second = await place.up();
@@ -524,8 +525,8 @@ describe("what up refuses", { timeout: 60_000 }, () => {
 
   test("a number of agents that differs from the folder's, or a folder with other files", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "1");
-    await up.end();
+    await place.serve();
+    await place.stopServing();
     // A killed `members add` leaves such a folder, which is no agent.
     cpSync(
       join(place.folder, ".quorate/agent_1/key.pem"),
@@ -585,8 +586,8 @@ describe("what up refuses", { timeout: 60_000 }, () => {
 
 /** Creates the folder of a single agent, which is not running. */
 async function otherAgent(place: Workplace): Promise<string> {
-  const { up } = await place.up("--data", "other");
-  await up.end();
+  await place.serve({ data: "other" });
+  await place.stopServing();
   return "other";
 }
 

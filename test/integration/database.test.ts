@@ -97,7 +97,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     test("is restored from a backup, serves commands, and is backed up again", async () => {
       await using place = new Workplace();
       const data = ["--data", urls[engine]()];
-      await place.up();
+      await place.serve();
       await place.json(["put", "model", "v42"]);
       await place.json(["backup", "there.snapshot"]);
       expect(await place.run(["get", "model", ...data])).toMatchObject({
@@ -122,7 +122,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
         });
       await place.json(["backup", "back.snapshot", ...data]);
       await place.json(["restore", "back.snapshot", "--data", "back"]);
-      await place.up("--data", "back");
+      await place.serve({ data: "back" });
       expect((await place.run(["get", "more", "--data", "back"])).stdout).toBe("1\n");
     });
   });
