@@ -39,6 +39,8 @@ function optionsFor(path: string, outfile: string): BuildOptions {
     outfile,
     bundle: true,
     packages: "external",
+    // No script uses a database. In a bundle, its driver would load at every start.
+    external: ["../database/finder.ts"],
     platform: "node",
     format: "esm",
     target: "node20.19",
