@@ -10,6 +10,7 @@ import { gatesAreFull } from "../state/gates.ts";
 import { accessMachine, grantsAreFull, noOwnRole } from "../state/grants.ts";
 import { motionsAreFull } from "../state/motions.ts";
 import { queuesAreFull } from "../state/queues.ts";
+import { idIsTaken } from "../state/request-ids.ts";
 import { statementsAreFull } from "../state/statements.ts";
 
 /** The form of generated request ids: the session's number and the command's sequence number in it. */
@@ -168,6 +169,7 @@ const remedies = new Map([
   ],
   [grantsAreFull, "A revoked name still counts. Use a name that `quorate access` lists."],
   [noOwnRole, "A browser can't use the role of @others. Ask an admin to run `quorate login` for this name."],
+  [idIsTaken, "Give this command a new request id. Reuse an id only to repeat the same command."],
   [statementsAreFull, "Statements can't be deleted. Store further ones in another group."],
 ]);
 

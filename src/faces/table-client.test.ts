@@ -35,6 +35,14 @@ test("a command that was under way when its session ended stays unknown if its r
   expect(await small.during(100, ends)).toMatchObject([{ reason: { code: "ABORTED", outcome: "unknown" } }]);
 });
 
+test("another command under a used request id is refused with the remedy", async () => {
+  const { small, table, call } = await withSession();
+  const named = { ...call, requestId: "x" };
+  await small.during(100, table.command("tick", {}, named));
+  const other = small.during(100, table.command("look", { name: "a" }, named));
+  await expect(other).rejects.toHaveProperty("hint", expect.stringContaining("a new request id"));
+});
+
 test("a listing goes on after its first page", async () => {
   const { table } = await withSession();
   const ask = vi.spyOn(table, "ask");

@@ -54,7 +54,7 @@ import { emptyHash, hashRange, hashView } from "./hash.ts";
 import { Machines, type NamedMachine, rangeOf } from "./machines.ts";
 import { PieceReader } from "./pieces.ts";
 import { proposalsMachine } from "./proposals.ts";
-import { RequestIds, requestLayout, type RequestRecord } from "./request-ids.ts";
+import { idIsTaken, RequestIds, requestLayout, type RequestRecord } from "./request-ids.ts";
 import { sessionLayout, Sessions } from "./sessions.ts";
 import { SkippedEntries } from "./skipped.ts";
 import {
@@ -483,7 +483,7 @@ export class ReplicatedState {
       if (a === this.#hash.a && b === this.#hash.b && c === this.#hash.c && d === this.#hash.d) {
         return this.#skip(index, first.answer);
       }
-      const message = `The request id ${JSON.stringify(id)} was used before, for another command.`;
+      const message = `The request id ${JSON.stringify(id)} ${idIsTaken}`;
       return this.#skip(index, encodeRejection(index, message));
     }
     const commandHash = { ...this.#hash };

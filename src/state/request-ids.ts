@@ -10,6 +10,9 @@ import { rest } from "./layouts.ts";
 import type { LearnedBytes } from "./proposals.ts";
 import { answerOverheadBytes } from "./sessions.ts";
 
+/** The last words of a refusal. */
+export const idIsTaken = "was used before, for another command.";
+
 export interface RequestRecord {
   readonly id: string;
   readonly machine: string;
