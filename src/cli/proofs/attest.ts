@@ -1,6 +1,6 @@
 /** `quorate attest`: signs statements about files, and judges them by policies. */
 import { existsSync } from "node:fs";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import type { About } from "../../attestation/verdict.ts";
 import { toBase64Url } from "../../core/byte-text.ts";
@@ -69,7 +69,11 @@ function sayCommand(context: CommandContext, verdict: "affirm" | "deny"): Comman
       [`quorate attest ${verdict} app.tgz --says clean ${example}`],
     ),
   )
-    .option("--evidence <thing>", "a report or log; only its hash is kept; may be repeated", collected, [])
+    .addOption(
+      new Option("--evidence <thing>", "a report or log; only its hash is kept; may be repeated")
+        .argParser(collected)
+        .default([], "none"),
+    )
     .option("--expires <time>", "it counts only so long (default: for ever)", timeUpTo("3650d"))
     .option(
       "--signing-key <file>",

@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -103,7 +103,11 @@ function openCommand(context: CommandContext): Command {
       "how many votes have to be cast, abstentions included (default: more than half)",
       wholeNumber(1),
     )
-    .option("--veto <voter>", "no choice wins against this voter; may be repeated", collected, [])
+    .addOption(
+      new Option("--veto <voter>", "no choice wins against this voter; may be repeated")
+        .argParser(collected)
+        .default([], "none"),
+    )
     .addOption(
       timeOption(
         "--closes <time>",
