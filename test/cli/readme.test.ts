@@ -42,7 +42,7 @@ describe("the README", { timeout: 60_000 }, () => {
 const guides = readdirSync(join(root, "docs/guides")).map((name) => `docs/guides/${name}`);
 
 describe("pages that are followed from top to bottom", { timeout: 60_000 }, () => {
-  test.each(["README.md", ...guides])("%s does what it says", async (page) => {
+  test.each(["README.md", "docs/which-mechanism.md", ...guides])("%s does what it says", async (page) => {
     await using place = new Workplace();
     await followPage(place, page);
   });
