@@ -201,6 +201,7 @@ class NodeDiskFile implements DiskFile {
   sync(done: (error?: Error) => void): void {
     this.#syncs += 1;
     const ended = this.#disk.syncTimes.begin(performance.now());
+    // io_uring (UV_USE_IO_URING=1) does not pay on two cores: its thread polls. One caller gains nothing, and 64 lose a quarter.
     fdatasync(this.#descriptor, (error) => {
       this.#syncs -= 1;
       ended(performance.now());
