@@ -87,6 +87,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   readonly #requests = new NumberTable<Request>();
   readonly #flushNow = (): void => {
     this.#flushScheduled = false;
+    this.#unflushedCount = 0;
     this.#connection.flush();
   };
   /** The negotiated wire version; the lowest one until the handshake is done. */
@@ -97,6 +98,8 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   #isOpen = false;
   #hasClosed = false;
   #flushScheduled = false;
+  /** Requests of this tick that wait for the flush. */
+  #unflushedCount = 0;
 
   /** `lastRequest`: for tests, which can't wait for the numbers to wrap. */
   constructor(options: ClientLinkOptions, lastRequest = 0) {
@@ -237,6 +240,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     this.#requests.add(number, { answerKind, settle });
     write(this.#writer.begin(kind, group).uint32(number));
     this.#writer.end();
+    this.#unflushedCount += 1;
     this.#flushSoon();
     return () => {
       if (this.#requests.delete(number) === undefined || !this.#isOpen) return;
@@ -244,6 +248,13 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       this.#writer.end();
       this.#flushSoon();
     };
+  }
+
+  /** Sends the requests of this tick now if there are many, so that the agent answers them while we prepare more. */
+  flushPart(): void {
+    if (this.#unflushedCount < batchPartMin || !this.#isOpen) return;
+    this.#unflushedCount = 0;
+    this.#connection.flush();
   }
 
   /** Sends what is queued, as far as the socket takes it: the last command of a client closes its session. */

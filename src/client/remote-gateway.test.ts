@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { fakeCluster } from "../../test/support/fake-agent.ts";
 import type { FakeGroup } from "../../test/support/fake-group.ts";
 import { failure, freePort, pause, until } from "../../test/support/runtime.ts";
@@ -6,9 +6,33 @@ import { entrySequence, entrySession } from "../core/entry.ts";
 import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import { Connection } from "../net/connection.ts";
 import type { FleetDone } from "../net/fleet-gateway.ts";
+import { batchPartMin } from "../net/gateway.ts";
 import { ClientPool } from "./client-pool.ts";
 import { answer, question, command, client, listen, leads } from "./test-gateways.ts";
+
+test.each([
+  ["raft", 2],
+  ["pbft", 0],
+] as const)(
+  "of many reads with %s, %i parts leave within their tick, and all arrive",
+  async (mechanism, partCount) => {
+    const { agents, groups } = await fakeCluster(1);
+    const [group] = groups as [FakeGroup];
+    leads(groups, 0);
+    vi.spyOn(group, "status").mockReturnValue({ ...group.status(), mechanism });
+    const query = vi.spyOn(group, "query");
+    const { gateway, log } = client({ agents: [agents[0]!.address] });
+    await until(() => log.includes("interrupted"), "an agent is found");
+    const flush = vi.spyOn(Connection.prototype, "flush");
+    onTestFinished(() => flush.mockRestore());
+    const count = 2 * batchPartMin + 1;
+    for (let asked = 0; asked < count; asked++) gateway.query(question, "linearizable", () => {});
+    expect(flush).toHaveBeenCalledTimes(partCount);
+    await until(() => query.mock.calls.length === count, "all arrive");
+  },
+);
 
 describe("commands and their answers", () => {
   test("travel together, in order, and come back to the listener", async () => {

@@ -11,7 +11,7 @@ import type { Changes } from "../core/machine.ts";
 import type { QuorumSizes } from "../core/quorum.ts";
 import type { Order, OrderResult } from "../driver/orders.ts";
 
-/** The fewest commands in one part of a batch; see `Gateway.prefersParts`. Each part costs a sync: with 16, we lose 4 to 8 %. */
+/** The fewest calls in one part of a batch; see `Gateway.prefersParts`. Each part of commands costs a sync: with 16, we lose 4 to 8 %. */
 export const batchPartMin = 32;
 
 export interface ReplicaStatusView extends Omit<ReplicaStatus, "id"> {
