@@ -100,6 +100,8 @@ export class ByzantineGroup {
   isLinked: (from: Member, to: Member, message: GroupMessage | undefined) => boolean = () => true;
   loss: number;
   repetition: number;
+  /** The random faults have ended. */
+  isCalm = false;
   /** Number of messages that cores have sent, including lost ones. What liars add does not count. */
   sent = 0;
   /** The latest events, for the report of a failure. */

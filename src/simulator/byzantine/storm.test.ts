@@ -3,7 +3,7 @@ import { expect, it, vi } from "vitest";
 import type { AgentId } from "../../core/ids.ts";
 import { ByzantineGroup } from "./group.ts";
 import type { GroupMessage } from "./member.ts";
-import { storm } from "./storm.ts";
+import { calm, storm } from "./storm.ts";
 
 it("lets a member hear the votes that only it should hear, also if it is not the first to", () => {
   const areDeaf: boolean[] = [];
@@ -19,4 +19,18 @@ it("lets a member hear the votes that only it should hear, also if it is not the
     storm(group, 20);
   }
   expect(areDeaf).not.toContain(true);
+});
+
+it("ends a fault of several steps at the calm, because a late change of the primary could free a stuck group", () => {
+  let interrupted = 0;
+  for (let seed = 1; interrupted < 20; seed++) {
+    const group = new ByzantineGroup({ seed, members: 4 });
+    for (const member of group.members) vi.spyOn(member, "start").mockReturnValue();
+    storm(group, 20);
+    if (/ only | is gone/.test(group.story.at(-1) ?? "")) interrupted += 1;
+    calm(group);
+    const steps = [vi.spyOn(group, "note"), ...group.members.map((member) => vi.spyOn(member, "resign"))];
+    group.run(60_000_000);
+    expect(steps.flatMap((step): unknown[] => step.mock.calls)).toEqual([]);
+  }
 });

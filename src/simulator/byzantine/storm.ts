@@ -6,6 +6,13 @@ import type { Member, GroupMessage } from "./member.ts";
 
 type Fault = (group: ByzantineGroup, member: Member, prng: Prng) => void;
 
+/** The next step of a fault. The calm cancels it, because a late change of the primary could free a stuck group. */
+function later(group: ByzantineGroup, micros: number, step: () => void): void {
+  group.events.after(micros, () => {
+    if (!group.isCalm) step();
+  });
+}
+
 function crash(group: ByzantineGroup, member: Member): void {
   if (member.core === undefined) {
     group.note(`${member.id} starts`);
@@ -25,7 +32,7 @@ function survivingOf(prng: Prng): number {
 function failAllPower(group: ByzantineGroup, _member: Member, prng: Prng): void {
   group.note("all crash");
   for (const member of group.members) member.crash(survivingOf(prng));
-  group.events.after(prng.pick([1000, 100_000, 20_000_000]), () => {
+  later(group, prng.pick([1000, 100_000, 20_000_000]), () => {
     group.note("all start");
     for (const member of group.members) if (member.core === undefined) member.start();
   });
@@ -37,7 +44,7 @@ function suspend(group: ByzantineGroup, member: Member, prng: Prng): void {
   const micros = prng.pick([10_000, 300_000, 2_000_000]);
   group.note(`${member.id} stands still for ${micros / 1000} ms`);
   member.suspend();
-  group.events.after(micros, () => {
+  later(group, micros, () => {
     if (member.life === life) member.resume();
   });
 }
@@ -111,17 +118,17 @@ function informOnlyOne(group: ByzantineGroup, _member: Member, prng: Prng): void
   const informed = prng.shuffled(group.names).slice(0, prng.pick([1, 2, 3]));
   let at = 0;
   for (const [turn, id] of informed.entries()) {
-    group.events.after(at, () => {
+    later(group, at, () => {
       if (turn > 0) cutOff(group, informed[turn - 1]!);
       dropForOthers(group, id, prng);
     });
     at += prng.between(5000, 100_000);
   }
-  group.events.after(at, () => {
+  later(group, at, () => {
     cutOff(group, informed.at(-1)!);
     group.deaf.clear();
   });
-  group.events.after(at + prng.pick([100_000, 500_000, 5_000_000]), () => {
+  later(group, at + prng.pick([100_000, 500_000, 5_000_000]), () => {
     group.note("all are back");
     for (const id of informed) for (const other of group.names) if (other !== id) group.cut(id, other, false);
     resignAll(group);
@@ -147,7 +154,7 @@ function cutOff(group: ByzantineGroup, id: AgentId): void {
   group.trace?.write("heal", undefined);
   for (const other of group.names) if (other !== id) group.cut(id, other);
   for (let at = 0; at < group.names.length; at++) {
-    group.events.after(at * resigningMicros, () => resignAll(group));
+    later(group, at * resigningMicros, () => resignAll(group));
   }
 }
 
@@ -191,12 +198,10 @@ export function storm(group: ByzantineGroup, steps: number): void {
   }
 }
 
-/**
- * Ends the faults. Liars continue. An `informOnlyOne` that has begun runs to its end: it may still cut links, and restores them within
- * 5.3 s. Stopping it would change the runs of recorded seeds.
- */
+/** Ends the faults. Liars continue. */
 export function calm(group: ByzantineGroup): void {
   group.note("calm");
+  group.isCalm = true;
   group.loss = 0;
   group.repetition = 0;
   group.slow.clear();
