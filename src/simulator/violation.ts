@@ -65,6 +65,8 @@ export const invariants = {
     "An honest member signs one value for each sequence number in a view, and nothing more in a view that it has left.",
   provenSteps:
     "An honest member prepares, decides, moves its window or enters a view only once a quorum has really voted for it (B4, B8, B11).",
+  viewIsKept:
+    "A view ends only if its primary resigns, f + 1 members complain, or a quorum has waited in vain for its start (B12).",
   justAccusation: "Only members that lied are accused, and each accusation has a proof.",
   claimsOnlyRise:
     "What an agent knows about a peer is replaced only by a newer claim of that peer, or by a worse state for the same claim (G1, G5).",

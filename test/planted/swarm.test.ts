@@ -37,6 +37,9 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["promises leave before they are on disk", ["provenSteps"], 2],
   ["a restart begins with the first request number again", ["oneWord", "noCrash"], 7],
   ["a read is answered as soon as it is ordered", ["linearizable"], 2],
+  ["the view change timeout never grows", ["convergence"], 23],
+  ["one member alone has the others change the view", ["viewIsKept"], 26],
+  ["the new-view message is not repeated for members that missed it", ["convergence"], 2],
   ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 1],
   ["what is known already is told again", ["newsEnd"], 1],
 ];

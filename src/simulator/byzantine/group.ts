@@ -19,6 +19,7 @@ import { asOnWire, Member, wallStart, type GroupMessage, type TakenSnapshot } fr
 import { SimulatedKeys } from "./simulated-keys.ts";
 import { RecordWatch } from "./record-watch.ts";
 import { SignatureWatch } from "./signature-watch.ts";
+import { ViewWatch } from "./view-watch.ts";
 import { Trace, type TraceSink } from "../tracing/trace.ts";
 
 export interface ByzantineOptions {
@@ -68,7 +69,7 @@ export interface Liar {
   /** Gets each message to the liar, in addition to its core. */
   readonly hears?: (message: GroupMessage) => void;
   /** Changes the snapshots that it sends. */
-  readonly forgeSnapshot?: (taken: TakenSnapshot) => TakenSnapshot;
+  readonly forgeSnapshot?: (taken: TakenSnapshot, to: AgentId) => TakenSnapshot;
 }
 
 /** Maximum error of a correct member's clock. */
@@ -88,6 +89,7 @@ export class ByzantineGroup {
   readonly checker: Checker;
   readonly signatures: SignatureWatch;
   readonly records: RecordWatch;
+  readonly views: ViewWatch;
   /** Directions that are cut, as "from to". */
   readonly cuts: Set<string> = new Set();
   /** Kinds of messages that a member does not get. */
@@ -104,6 +106,8 @@ export class ByzantineGroup {
   isCalm = false;
   /** Number of messages that cores have sent, including lost ones. What liars add does not count. */
   sent = 0;
+  /** By this time, all messages that were sent have arrived. */
+  lastArrival = 0;
   /** The latest events, for the report of a failure. */
   readonly story: string[] = [];
   #nextCommand = 1;
@@ -124,6 +128,7 @@ export class ByzantineGroup {
     const state = new PbftState(this.optionsOf(this.names[0]!, this.prng));
     this.signatures = new SignatureWatch(state, this.liars);
     this.records = new RecordWatch(state, this.liars);
+    this.views = new ViewWatch(state, this.liars);
     this.members = this.names.map((id) => new Member(id, this));
   }
 
@@ -149,7 +154,7 @@ export class ByzantineGroup {
   }
 
   get correct(): readonly Member[] {
-    return this.members.filter(({ id }) => !this.liars.has(id));
+    return this.members.filter(({ id, isLost }) => !isLost && !this.liars.has(id));
   }
 
   // ── running ──
@@ -233,7 +238,7 @@ export class ByzantineGroup {
     const link = `${from} ${to}`;
     if (isCut !== this.cuts.has(link)) this.trace?.write(isCut ? "cut" : "mend", from, { to });
     if (isCut) this.cuts.add(link);
-    else if (this.cuts.delete(link)) this.#of(to)?.linkUp(from);
+    else if (this.cuts.delete(link)) this.#of(to)?.linkChanged(from, true);
   }
 
   /** Cuts or restores both directions. */
@@ -249,7 +254,10 @@ export class ByzantineGroup {
   send(from: Member, to: AgentId, message: GroupMessage): void {
     this.sent += 1;
     const lie = this.liars.get(from.id)?.lie;
-    if (!this.liars.has(from.id)) this.signatures.sent(from.id, message);
+    if (!this.liars.has(from.id)) {
+      this.signatures.sent(from.id, message);
+      if (message.kind === "status" && message.complains) this.views.complained(from.id, message.view);
+    }
     if (lie === undefined) this.#transmit(from, to, message);
     else
       for (const said of lie(message, to)) this.#transmit(from, to, said === message ? said : onWire(said));
@@ -284,7 +292,7 @@ export class ByzantineGroup {
   /** Sends a snapshot; undefined: it is deleted. */
   transfer(from: Member, to: AgentId, taken: TakenSnapshot | undefined): void {
     const forgeSnapshot = this.liars.get(from.id)?.forgeSnapshot;
-    const sent = taken && forgeSnapshot ? forgeSnapshot(taken) : taken;
+    const sent = taken && forgeSnapshot ? forgeSnapshot(taken, to) : taken;
     if (this.cuts.has(`${from.id} ${to}`)) return;
     this.#later(from, to, undefined, (member) => member.offer(from.id, sent));
   }
@@ -293,6 +301,7 @@ export class ByzantineGroup {
     const factor = this.slow.get(`${from.id} ${to}`) ?? 1;
     const delay =
       1 + (this.options.delayMinMicros + this.prng.exponential(this.options.delayMicros)) * factor;
+    this.lastArrival = Math.max(this.lastArrival, this.events.now + delay);
     this.events.after(delay, () => {
       for (const member of this.members) {
         if (member.id === to && this.isLinked(from, member, message)) task(member);

@@ -19,7 +19,7 @@ import type { Prng } from "../../core/prng.ts";
 import { PromiseGate } from "../../driver/promise-gate.ts";
 import { readRun } from "../../driver/journal-reader.ts";
 import { pbftCodec } from "../../pbft/codec.ts";
-import type { PbftMessage, PbftPromise, PbftProtocol } from "../../pbft/messages.ts";
+import type { PbftMessage, PbftPromise, PbftProtocol, PbftRecord } from "../../pbft/messages.ts";
 import { PbftCore } from "../../pbft/pbft.ts";
 import { digestOf } from "../../state/hash.ts";
 import { SimulatedProcess, type ProcessCondition } from "../agents/agent-process.ts";
@@ -51,6 +51,10 @@ export class Member {
   starts = 0;
   /** No sync ends before this time. */
   diskHangsUntil = 0;
+  /** It is down, and never starts again. */
+  isLost = false;
+  /** Gets each record that its core writes. */
+  onRecord: ((record: PbftRecord) => void) | undefined;
   readonly #group: ByzantineGroup;
   readonly #prng: Prng;
   readonly #process: SimulatedProcess;
@@ -110,6 +114,7 @@ export class Member {
   // ── lifecycle ──
 
   start(): void {
+    if (this.isLost) return;
     this.#process.start();
     this.#group.trace?.write("start", this.id);
     this.starts += 1;
@@ -173,8 +178,8 @@ export class Member {
     });
   }
 
-  linkUp(peer: AgentId): void {
-    this.#step((core, now, out) => core.linkChanged(peer, true, now, out));
+  linkChanged(peer: AgentId, isUp: boolean): void {
+    this.#step((core, now, out) => core.linkChanged(peer, isUp, now, out));
   }
 
   /** Returns whether the commands were accepted. */
@@ -232,6 +237,7 @@ export class Member {
   #stepNow(input: (core: PbftCore, now: Now, out: Outbox<PbftProtocol>) => void): void {
     const core = this.#core;
     if (core === undefined) return;
+    const { view, role } = core;
     try {
       input(core, this.#now, this.#out);
       core.checkInvariants();
@@ -241,6 +247,7 @@ export class Member {
     }
     if (this.#group.trace !== undefined) this.#show(core, this.#group.trace);
     this.#carryOut();
+    if (core.view !== view) this.#group.views.moved(this.id, core.view, role !== "candidate");
     this.#journal.release(core.neededFrom);
     this.#arm(core);
   }
@@ -278,6 +285,7 @@ export class Member {
     for (const record of out.records.toArray()) {
       this.#group.records.written(this.id, record);
       this.#journal.push(record);
+      this.onRecord?.(record);
     }
     const promises = present(this.#promises, "a running member has a promise gate");
     for (const promise of out.sendsOnceDurable.toArray()) promises.add(promise, this.#journal.last);

@@ -4,12 +4,12 @@ import { byzantineQuorum } from "../../core/quorum.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
 import { failureWithStory, type ToldFailure } from "../tracing/failure-report.ts";
 import { streamOf } from "../world/streams.ts";
-import { Violation } from "../violation.ts";
+import { checkQuiet, converge, reachCheckpoints } from "./convergence.ts";
 import { ByzantineGroup, wallErrorMax } from "./group.ts";
 import { selectLiars } from "./liars/select-liars.ts";
 import type { LieName } from "./liars/lies.ts";
 import type { Member } from "./member.ts";
-import { calm, storm } from "./storm.ts";
+import { calm, loseTolerated, storm } from "./storm.ts";
 import type { TraceSink } from "../tracing/trace.ts";
 
 /** Anything that is not chosen is drawn from the seed. */
@@ -49,19 +49,12 @@ export interface ByzantineResult {
   readonly failure?: ToldFailure;
 }
 
-/** Limit for convergence, in simulated time. Timeouts may have doubled often, and the next primaries may be liars. */
-const calmMicrosMax = 300_000_000;
-const calmStepMicros = 10_000;
-/** While some requests are open, members send new ones, so that progress does not depend on silence. Later they do so less often. */
-const askingMicros = 100_000;
-const askingMicrosLater = 5_000_000;
-const soonMicros = 20_000_000;
-/** Without liars, an idle group must send nothing after this time. */
-const quietAfterMicros = 60_000_000;
-
 export function playByzantine(seed: number, choices: ByzantineChoices = {}): ByzantineResult {
   const group = drawGroup(seed, choices);
-  const result = playGroup(group, seed, () => storm(group, choices.steps ?? group.prng.between(5, 60)));
+  const result = playGroup(group, seed, () => {
+    storm(group, choices.steps ?? group.prng.between(5, 60));
+    if (group.prng.chance(0.4)) loseTolerated(group);
+  });
   group.trace?.end(result.hash, result.failure);
   return result;
 }
@@ -76,6 +69,7 @@ export function playGroup(group: ByzantineGroup, seed: number, hardships: () => 
     const calmAt = group.events.now;
     converge(group);
     calmMicros = group.events.now - calmAt;
+    reachCheckpoints(group);
     checkQuiet(group);
     return resultOf(group, seed, calmMicros);
   } catch (error) {
@@ -110,59 +104,6 @@ function resultOf(group: ByzantineGroup, seed: number, calmMicros: number): Byza
   };
 }
 
-/** All requests of correct members must be executed, and all correct members must apply all entries. */
-export function converge(group: ByzantineGroup): void {
-  const { events, checker, correct, prng } = group;
-  const end = events.now + calmMicrosMax;
-  const reads = correct.map((member) => ({ member, ticket: group.read(member) }));
-  for (const member of correct) group.propose(member);
-  const asked = new Set(checker.openCommands());
-  const unread = (): readonly string[] =>
-    reads
-      .filter(({ member, ticket }) => ticket === undefined || !checker.isReadable(member, ticket))
-      .map(({ member }) => `a read of ${member.id}`);
-  const soon = events.now + soonMicros;
-  let askAt = events.now + askingMicros;
-  waitFor(group, end, () => {
-    if (events.now >= askAt) {
-      askAt += events.now < soon ? askingMicros : askingMicrosLater;
-      group.propose(prng.pick(correct));
-      // Like a client, we repeat a refused read.
-      for (const read of reads)
-        if (read.ticket !== undefined && checker.isRefused(read.member, read.ticket))
-          read.ticket = group.read(read.member);
-    }
-    return [...checker.openCommands().filter((command) => asked.has(command)), ...unread()];
-  });
-  waitFor(group, end, () => checker.openCommands());
-  const { length } = checker;
-  waitFor(group, end, () =>
-    correct
-      .filter(({ applied }) => applied < length)
-      .map(({ id, applied }) => `${id} at ${applied} of ${length}`),
-  );
-}
-
-/** Runs until nothing is missing. */
-function waitFor(group: ByzantineGroup, end: number, missing: () => readonly string[]): void {
-  const began = group.events.now;
-  for (let open = missing(); open.length > 0; open = missing()) {
-    if (group.events.now >= end) throw new Violation("convergence", `still to come: ${open.join(", ")}`);
-    group.run(Math.max(calmStepMicros, (group.events.now - began) / 20));
-  }
-}
-
-/** An idle group must be silent, unless a member has left the current view alone: it resends its view change. */
-function checkQuiet(group: ByzantineGroup): void {
-  if (group.liars.size > 0) return;
-  group.run(quietAfterMicros);
-  if (group.members.some(({ core }) => core?.role === "candidate")) return;
-  const { sent } = group;
-  group.run(quietAfterMicros);
-  if (group.sent > sent)
-    throw new Violation("convergence", `${group.sent - sent} messages, and nothing to say`);
-}
-
 function memberLine({ id, core, applied }: Member, isLiar: boolean): string {
   const name = isLiar ? `${id}, a liar` : id;
   if (core === undefined) return `${name}: down`;
@@ -194,6 +135,8 @@ function drawGroup(seed: number, choices: ByzantineChoices): ByzantineGroup {
       ...(seed % 5 === 0 && { uncommittedBytesMax: 1000 }),
     },
     delayMicros: prng.pick([100, 100, 500, 500, 3000, 3000, 60_000]),
+    // Longer than the first timeout, also after the faults.
+    delayMinMicros: prng.chance(0.03) ? 300_000 : 0,
     applyMicros: prng.pick([1, 1, 1000, 20_000]),
     snapshotMicros: prng.pick([1000, 3000, 50_000, 2_000_000]),
     loss: isFaulty ? prng.pick([0, 0, 0.02, 0.2]) : 0,

@@ -1,6 +1,7 @@
 /** Random faults of a PBFT group: processes, links, disks and clocks. Each run uses some of them. */
 import type { AgentId } from "../../core/ids.ts";
 import type { Prng } from "../../core/prng.ts";
+import { byzantineQuorum } from "../../core/quorum.ts";
 import { wallErrorMax, type ByzantineGroup } from "./group.ts";
 import type { Member, GroupMessage } from "./member.ts";
 
@@ -21,6 +22,20 @@ function crash(group: ByzantineGroup, member: Member): void {
   }
   group.note(`${member.id} crashes`);
   member.crash(survivingOf(group.prng));
+}
+
+/** Crashes at its next record of some kind. A crash at a random time rarely comes between two records of one step. */
+function crashAtRecord(group: ByzantineGroup, member: Member, prng: Prng): void {
+  const kind = prng.pick(["standing", "accepted", "prepared", "executed", "stable", "base", "base"]);
+  member.onRecord = (record) => {
+    if (record.kind !== kind) return;
+    member.onRecord = undefined;
+    later(group, prng.pick([0, 0, 500]), () => {
+      group.note(`${member.id} restarts after a record "${kind}"`);
+      member.crash(survivingOf(prng));
+      member.start();
+    });
+  };
 }
 
 /** Share of the unsynced records that survives: after a power failure some or none, after a kill all. */
@@ -68,6 +83,27 @@ function isolate(group: ByzantineGroup, member: Member, prng: Prng): void {
   const isCut = prng.chance(0.5);
   group.note(`${member.id} and all others: ${isCut ? "cut" : "linked"}`);
   for (const other of group.names) if (other !== member.id) group.cut(member.id, other, isCut);
+}
+
+/** A member notices that links are broken, as when their sockets close. Otherwise they are just silent. */
+function noticeCuts(group: ByzantineGroup): void {
+  for (const member of group.members)
+    for (const other of group.names)
+      if (group.cuts.has(`${other} ${member.id}`)) member.linkChanged(other, false);
+}
+
+/** The others decide without one member, which may then need a snapshot. */
+function leaveBehind(group: ByzantineGroup, member: Member, prng: Prng): void {
+  const others = group.members.filter(({ id }) => id !== member.id);
+  if (others.length === 0) return;
+  group.note(`${member.id} falls behind`);
+  for (const { id } of others) group.cut(member.id, id);
+  for (let left = prng.between(2, 12); left > 0; left--) {
+    group.propose(prng.pick(others));
+    group.run(10 * group.options.delayMicros);
+  }
+  if (prng.chance(0.5)) crashAtRecord(group, member, prng);
+  for (const { id } of others) group.cut(member.id, id, false);
 }
 
 function slowLink(group: ByzantineGroup, member: Member, prng: Prng): void {
@@ -169,6 +205,8 @@ const faults: readonly Fault[] = [
   informOnlyOne,
   informOnlyOne,
   crash,
+  crashAtRecord,
+  leaveBehind,
   suspend,
   cut,
   isolate,
@@ -194,7 +232,25 @@ export function storm(group: ByzantineGroup, steps: number): void {
       else group.propose(member, prng.between(1, burst));
     }
     if (present.length > 0 && prng.chance(rate)) prng.pick(present)(group, prng.pick(group.members), prng);
+    if (prng.chance(0.1)) noticeCuts(group);
     group.run(prng.between(1, stepMicros));
+  }
+}
+
+/**
+ * Stops as many members for good as the group tolerates, all liars among them. Each correct member that remains is then needed, and
+ * no liar helps with what only it has seen.
+ */
+export function loseTolerated(group: ByzantineGroup): void {
+  const { faulty } = byzantineQuorum(group.names.length);
+  const lost = [...group.liars.keys(), ...group.prng.shuffled(group.correct).map(({ id }) => id)].slice(
+    0,
+    faulty,
+  );
+  for (const member of group.members.filter(({ id }) => lost.includes(id))) {
+    group.note(`${member.id} is lost for good`);
+    member.crash();
+    member.isLost = true;
   }
 }
 

@@ -6,7 +6,7 @@ import { ByzantineGroup } from "../byzantine/group.ts";
 import { Collusion } from "../byzantine/liars/liar-tools.ts";
 import { makeLiar } from "../byzantine/liars/select-liars.ts";
 import type { Member } from "../byzantine/member.ts";
-import { converge } from "../byzantine/play.ts";
+import { converge } from "../byzantine/convergence.ts";
 import { calm } from "../byzantine/storm.ts";
 import type { SimulationOptions } from "../options.ts";
 import { type Actor, type HeldValue, slowFactor } from "../scenarios/story-run.ts";

@@ -16,6 +16,16 @@ type MakeLie = (tools: LiarTools) => Lie;
 
 const nothing: readonly GroupMessage[] = [];
 
+const withheldKinds: readonly (readonly GroupMessage["kind"][])[] = [
+  ["prePrepare"],
+  ["prepare"],
+  ["commit"],
+  ["viewChange"],
+  ["newView"],
+  ["decisions"],
+  ["checkpoint", "checkpointNews", "snapshot"],
+];
+
 function digestText(digest: Uint8Array): string {
   return digest.join();
 }
@@ -73,9 +83,7 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
 
   /** Withholds some kinds of messages from some members. */
   withholds: ({ prng, others }) => {
-    const kinds = new Set(
-      prng.shuffled(["prePrepare", "prepare", "commit", "newView", "decisions"]).slice(0, 3),
-    );
+    const kinds = new Set(prng.shuffled(withheldKinds).slice(0, 3).flat());
     const left = new Set(prng.shuffled(others).slice(0, prng.between(1, Math.max(1, others.length - 1))));
     return (message, to) => (left.has(to) && kinds.has(message.kind) ? nothing : [message]);
   },

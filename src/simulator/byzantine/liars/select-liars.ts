@@ -3,8 +3,10 @@ import { present } from "../../../core/assert.ts";
 import { digestBytes } from "../../../core/cryptography.ts";
 import type { AgentId, LogIndex } from "../../../core/ids.ts";
 import type { Prng } from "../../../core/prng.ts";
+import type { SnapshotProof } from "../../../pbft/messages.ts";
 import type { ByzantineGroup } from "../group.ts";
 import { stateOf, type TakenSnapshot } from "../member.ts";
+import { cheapHash } from "../simulated-keys.ts";
 import { LiarTools, Collusion } from "./liar-tools.ts";
 import { inTurn, lieNames, type LieName } from "./lies.ts";
 
@@ -45,10 +47,21 @@ export function makeLiar(
 ): void {
   group.trace?.write("lie", id);
   const tools = new LiarTools(group, id, collusion);
+  const lie = inTurn(tools, names, (name) => group.note(`${id} ${name}`));
+  let offered: SnapshotProof | undefined;
   group.liars.set(id, {
-    lie: inTurn(tools, names, (name) => group.note(`${id} ${name}`)),
+    lie: (message, to) => {
+      if (message.kind === "snapshotNews") offered = message.proof;
+      return lie(message, to);
+    },
     hears: (message) => collusion.hear(message),
-    forgeSnapshot: (taken) => forgedSnapshot(taken, tools.prng),
+    forgeSnapshot: (taken, to) => {
+      const forged = forgedSnapshot(taken, tools.prng);
+      // A second offer has the forgery's hash, which no other member has signed.
+      const proof = offered && { ...offered, digest: cheapHash(forged.entries) };
+      if (proof !== undefined && forged.collides) tools.send(to, { kind: "snapshotNews", proof });
+      return forged;
+    },
   });
 }
 
