@@ -57,12 +57,13 @@ describe("a primary that proposes two batches for one number", () => {
       .map((place) => TestMember.woken({ messages, place }));
     const batches = ["one", "other"].map((text) => members[0]!.batch(text)) as [Batch, Batch];
     for (const member of members) {
-      member.receive(0, messages.prePrepare(1, batches[told(member.place)]));
-      // Faulty members vote for both batches.
-      for (const batch of batches) {
+      const batch = batches[told(member.place)];
+      member.receive(0, messages.prePrepare(1, batch));
+      // Faulty members vote for both batches. Only their first vote counts, so that one is for the member's own.
+      for (const voted of [batch, batches[1 - told(member.place)]!]) {
         for (const liar of liars) {
-          if (liar !== 0) member.receive(liar, messages.prepare(liar, 1, batch));
-          member.receive(liar, messages.commit(liar, 1, batch));
+          if (liar !== 0) member.receive(liar, messages.prepare(liar, 1, voted));
+          member.receive(liar, messages.commit(liar, 1, voted));
         }
       }
     }
