@@ -242,16 +242,12 @@ describe("a member accepts", () => {
       member.messages.prePrepare(1, { ...member.batch("x"), view: 0 as Batch["view"] }),
     "before the window": (member) => member.messages.prePrepare(0, member.batch("x")),
     "beyond the window": (member) => member.messages.prePrepare(9, member.batch("x")),
-    "signed by another member": (member) => ({
-      ...member.messages.prePrepare(1, member.batch("x")),
-      signature: member.messages.sign(
-        2,
-        "prePrepare",
-        1,
-        1,
-        member.messages.digests.ofBatch(member.batch("x")),
-      ),
-    }),
+    "signed by another member": (member) => {
+      const { messages } = member;
+      const batch = member.batch("x");
+      const signature = messages.sign(2, "prePrepare", 1, 1, messages.digests.ofBatch(batch));
+      return { ...messages.prePrepare(1, batch), signature };
+    },
     "with a request of no member": (member) =>
       member.messages.prePrepare(1, member.batch([{ ...member.messages.request(2, "x"), proposer: 4 }])),
     "with other commands under the number and signature of a waiting request": (member) => {

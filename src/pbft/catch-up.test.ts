@@ -168,7 +168,7 @@ describe("a large batch on a slow link", () => {
 
   test("is sent again at once on a new connection", () => {
     const primary = sending();
-    primary.step((core, now, out) => core.linkChanged("m3" as AgentId, true, now, out));
+    primary.step((core, now, out) => core.linkChanged("m4" as AgentId, true, now, out));
     expect(primary.receive(3, status()).sentOf("prePrepare", 3)).toHaveLength(2);
   });
 
