@@ -112,11 +112,12 @@ describe("a hibernating group", () => {
 
   it("reports no lag behind a leader that is idle", () => {
     const world = asleep();
+    world.core.reported = { hibernating: true };
     for (let time = 51_000; time <= 951_000; time += 50_000) {
       world.driver.heard(peer);
       world.advance(time);
     }
-    expect(world.group.status().lagMs).toBeLessThan(1000);
+    expect(world.group.status().lagMs).toBe(0);
   });
 });
 

@@ -78,7 +78,7 @@ describe("time", () => {
     expect(world.timers.filter((timer) => !timer.cancelled).map((timer) => timer.at)).toEqual([10]);
   });
 
-  it("D5: without a deadline there is no timer", () => {
+  it("D5: a core without a deadline is not woken", () => {
     const world = new World().host();
     world.core.deadline = never;
     world.settle();

@@ -173,30 +173,21 @@ describe("a snapshot between two agents", () => {
   it("D35: continues where it was: if half of it has arrived, no piece is sent again", () => {
     for (const who of ["sender", "receiver"] as const) {
       const pair = new Pair(1);
-      const numbers: number[] = [];
-      const note = (): void => {
-        for (const { message } of pair.letters)
-          if (message.kind === "snapshotPiece") numbers.push(message.number);
+      const arrived: number[] = [];
+      const deliverNext = (): void => {
+        const { message } = pair.letters[0]!;
+        if (message.kind === "snapshotPiece") arrived.push(message.number);
+        pair.deliver(0, "once");
       };
       pair.want();
-      for (let count = 0; count < 22; count++) {
-        if (pair.letters[0]?.message.kind === "snapshotPiece") note();
-        pair.deliver(0, "once");
-      }
+      while (arrived.length < 10) deliverNext();
       pair.letters = [];
-      const before = numbers.length;
       pair.restart(who);
       pair.pass(limits.transferAnswerMsMax * 1000);
       pair.want();
-      const sent = new Set<number>();
-      while (pair.letters.length > 0) {
-        const { message } = pair.letters[0]!;
-        if (message.kind === "snapshotPiece") sent.add(message.number);
-        pair.deliver(0, "once");
-      }
-      expect(before).toBeGreaterThan(0);
+      while (pair.letters.length > 0) deliverNext();
       expect(pair.receiver.group.applied).toBe(10);
-      expect(Math.min(...sent)).toBeGreaterThan(5);
+      expect(Math.min(...arrived.slice(10)), `after a restart of the ${who}`).toBe(10);
     }
   });
 });

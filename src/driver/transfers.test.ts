@@ -498,6 +498,12 @@ describe("a receiver", () => {
 
   it("frees its slot when its group is closed, and keeps the pieces", () => {
     const world = receiver();
+    // Other groups take all slots but one.
+    for (let count = 1; count < limits.arrivalsMax; count++) {
+      const name = groupName(`other-${count}`);
+      world.driver.host({ ...new World().host().hosting, name });
+      world.driver.receive(peer, name, offered);
+    }
     world.hear(offered);
     world.hear(pieces[0]!);
     world.group.close();
