@@ -93,9 +93,12 @@ describe("an agent that joins", () => {
     const agent = new SteppedAgent({ seeds: [addressOf("a")] });
     agent.hear("a", exchangeFrom(aCard("a")));
     agent.runTo(60_000, () => agent.changes.includes("failed"));
-    const { score } = agent.core.health;
+    // The last probe ends. Failed ones have raised the score, perhaps to its limit.
+    agent.runTo(120_000);
+    agent.core.health.change(-agent.core.health.score);
+    agent.runTo(600_000);
     agent.wake();
-    expect(agent.core.health.score).toBe(score);
+    expect(agent.core.health.score).toBe(0);
   });
 
   test("answers an exchange before it merges it, and splits a large state into several messages", () => {
