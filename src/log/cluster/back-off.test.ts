@@ -4,8 +4,14 @@
  */
 import { describe, expect, test } from "vitest";
 import { agentId, membersOf, type LogIndex, type Term } from "../../core/index.ts";
-import { electionTimeoutMs, TestCluster, type ClusterOptions, type TestAgent } from "./test-cluster.ts";
-import { kindOf, preVoteRequestOf } from "./test-mechanism.ts";
+import {
+  electionTimeoutMs,
+  TestCluster,
+  woken,
+  type ClusterOptions,
+  type TestAgent,
+} from "./test-cluster.ts";
+import { kindOf, preVoteAnswerOf, preVoteRequestOf } from "./test-mechanism.ts";
 
 const [shortestMs, longestMs] = electionTimeoutMs;
 
@@ -35,6 +41,25 @@ function isUsual(cluster: TestCluster, agent: TestAgent): boolean {
   const waits = timeout(cluster, agent);
   return waits >= shortestMs && waits <= longestMs;
 }
+
+test("every election timeout is drawn from the whole range", () => {
+  const cluster = woken();
+  const agent = cluster.agent(1);
+  cluster.isolate(agent);
+  const lengths = new Set<number>();
+  for (let attempt = 0; attempt < 30; attempt++) {
+    preVote(cluster, agent);
+    cluster.tell(agent, "a2", preVoteAnswerOf(agent.preVote, "refused"));
+    cluster.settle();
+    const length = agent.core.deadline - cluster.now.monotonic;
+    expect(length).toBeGreaterThanOrEqual(150_000);
+    expect(length).toBeLessThanOrEqual(300_000);
+    lengths.add(length);
+  }
+  expect(lengths.size).toBeGreaterThan(25);
+  expect(Math.min(...lengths)).toBeLessThan(175_000);
+  expect(Math.max(...lengths)).toBeGreaterThan(275_000);
+});
 
 describe("R96: pre-votes without an answer from a quorum", () => {
   test("start at the usual intervals, then back off to eight times those", () => {

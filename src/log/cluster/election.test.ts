@@ -1,7 +1,7 @@
 /** Elections: pre-votes, votes, election timeouts, and when a leader steps down. */
 import { describe, expect, test } from "vitest";
 import { never, type LogIndex, type Term } from "../../core/index.ts";
-import { TestCluster, texts, woken, type TestAgent } from "./test-cluster.ts";
+import { is, TestCluster, texts, woken, type TestAgent } from "./test-cluster.ts";
 import {
   kindOf,
   mechanism,
@@ -11,6 +11,7 @@ import {
   voteAnswer,
   voteRequest,
 } from "./test-mechanism.ts";
+import { sentWithin } from "./test-sleep.ts";
 
 const kinds = (cluster: TestCluster): string[] => cluster.wire.map(({ message }) => message.kind);
 
@@ -53,7 +54,7 @@ describe("electing a leader", () => {
 
   test("while heartbeats arrive, no agent starts a pre-vote", () => {
     const cluster = woken().start();
-    cluster.run(2000);
+    expect(sentWithin(cluster, 2000).filter(is(kindOf.preVoteRequestOf))).toEqual([]);
     expect(cluster.agents.map(({ core }) => core.term)).toEqual([1, 1, 1]);
     expect(cluster.leader).toBe(cluster.agent(1));
   });
@@ -120,23 +121,6 @@ describe("electing a leader", () => {
       voteAnswer(3, "granted"),
     ]);
     expect(learner.core.deadline).toBe(Number.POSITIVE_INFINITY);
-  });
-
-  test("every election timeout is drawn from the whole range", () => {
-    const cluster = woken();
-    const agent = cluster.agent(1);
-    cluster.isolate(agent);
-    const lengths = new Set<number>();
-    for (let attempt = 0; attempt < 30; attempt++) {
-      wakeOnTime(cluster, agent);
-      cluster.tell(agent, "a2", preVoteAnswerOf(agent.preVote, "refused"));
-      cluster.settle();
-      const timeout = agent.core.deadline - cluster.now.monotonic;
-      expect(timeout).toBeGreaterThanOrEqual(150_000);
-      expect(timeout).toBeLessThanOrEqual(300_000);
-      lengths.add(timeout);
-    }
-    expect(lengths.size).toBeGreaterThan(25);
   });
 });
 

@@ -402,7 +402,7 @@ describe("elections", () => {
     cluster.run(400);
     expect(cluster.agent(1).core.role, "it sends, but gets no answer").toBe("follower");
     cluster.run(1000);
-    expect(cluster.leader?.id).not.toBe("a1");
+    expect(cluster.leader?.id).toMatch(/^a[2-5]$/);
   });
 
   test("pitfall 30: R11: an agent that reaches only one other does not depose a leader that the others hear", () => {

@@ -184,7 +184,7 @@ describe("when a preferred voter returns", () => {
     const cluster = started([50, 50, 100]);
     const [leader, heir] = [cluster.agent(1), cluster.agent(3)];
     for (let times = 0; times < 150; times++) {
-      cluster.propose(leader, "x");
+      expect(cluster.propose(leader, "x").kind, "no transfer holds up commands").toBe("accepted");
       cluster.run(30);
       heir.diskHangs = true;
     }
