@@ -357,14 +357,17 @@ describe("entries that are no longer in memory", () => {
   });
 
   test("a leader's uncommitted entries stay in memory, since it counts their bytes", () => {
-    const cluster = started({ limits: tiny });
+    const cluster = started({ limits: { logTailBytesMax: tiny.logTailBytesMax } });
     const leader = cluster.agent(1);
     for (const text of ["1", "2", "3", "4"]) {
       cluster.propose(leader, text);
       cluster.sync(leader);
     }
     expect([leader.core.commitIndex, leader.core.status().durable]).toEqual([1, 5]);
+    const readJournal = vi.spyOn(cluster, "readJournal");
     cluster.settle();
+    const readers = readJournal.mock.calls.map(([{ id }]) => id);
+    expect(readers).not.toContain(leader.id);
     expect(cluster.agent(2).log).toHaveLength(5);
     expect(texts(leader.committed)).toEqual(["1", "2", "3", "4"]);
   });
@@ -383,6 +386,8 @@ describe("entries that are no longer in memory", () => {
     }
     expect(slow.core.commitIndex).toBeGreaterThan(20);
     expect(slow.commits.length).toBeLessThanOrEqual(3);
+    while (slow.commits.length > 0) cluster.apply(slow);
+    expect(slow.loads, "the next entries have left its memory").toHaveLength(1);
     cluster.settle();
     expect(texts(slow.committed)).toHaveLength(30);
   });
