@@ -47,7 +47,7 @@ describe("a leader whose log contradicts committed entries", () => {
     ["a different earlier entry before the append", append(2, [2, 2], 2), 2, { term: 1 }, { term: 2 }],
   ])("pitfall 26: R99: %s: nothing is acknowledged or truncated", (_, message, index, own, theirs) => {
     const { cluster, agent } = decided();
-    const before = agent.log;
+    const before = [...agent.log];
     cluster.tell(agent, "a3", message);
     const contradiction = {
       kind: "entry",

@@ -152,6 +152,7 @@ describe("R14: reads by lease", () => {
     beat(cluster, leader);
     for (const from of ["a2", "a3"]) cluster.tell(leader, from, answerTo(1, shortestMs));
     expect([leader.core.role, leader.core.commitIndex]).toEqual(["leader", 0]);
+    cluster.wire = [];
     cluster.read(leader);
     expect(cluster.take(is("heartbeat")).length, "it starts a round").toBeGreaterThan(0);
     expect(leader.eventsOf("readable")).toHaveLength(0);
