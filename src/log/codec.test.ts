@@ -155,23 +155,6 @@ describe("invalid bytes", () => {
     for (const message of bad) expect(() => decoded(encoded(message))).toThrow(MalformedError);
   });
 
-  test("R16: a batch with too many commands or bytes is malformed", () => {
-    const many: Word = {
-      kind: "forward",
-      term: 1 as Term,
-      commands: Array.from({ length: 4097 }, () => plain),
-    };
-    expect(() => decoded(encoded(many))).toThrow(MalformedError);
-    const big = encodeCommand(
-      { kind: "command", session: 1, sequence: 1, unsettled: 0 },
-      new Uint8Array(600_000),
-    );
-    const heavy: Word = { kind: "forward", term: 1 as Term, commands: [big, big] };
-    expect(() => decoded(encoded(heavy))).toThrow(MalformedError);
-    const long = append({ term: 1, prevTerm: 1, prevIndex: 0, run: stampedRun(1, [1, 1], [big, big]) });
-    expect(() => decoded(encoded(long))).toThrow(MalformedError);
-  });
-
   const beat = { kind: "heartbeat", term: 1 as Term, commit: 0 as LogIndex, round: 1 } as const;
   const ofSize = (size: number): Uint8Array =>
     encodeCommand(

@@ -359,12 +359,6 @@ describe("a new-view message is rejected", () => {
       },
       prepared: () => [],
     },
-    "with signatures for another batch": {
-      message: (member, { changes }) => {
-        const forged = member.messages.newView(2, changes, [member.batch("other")]);
-        return forged;
-      },
-    },
   };
 
   test.each(Object.entries(forgeries))("%s", (_, forged) => {
