@@ -2,8 +2,9 @@
  * Goal: whatever its peers send, a member does not fail, never contradicts itself, and keeps everything that it
  * applied. Method: one real member; all its peers are faulty and send random signed messages, also across its crashes.
  */
+import { ok } from "node:assert/strict";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { test } from "vitest";
 import type { Sequence, Term } from "../core/index.ts";
 import { nullBatch } from "./batches.ts";
 import type { Batch, ReplicaIndex } from "./messages.ts";
@@ -91,7 +92,7 @@ test("B2, B3: never contradicts itself, and never fails", () => {
         if (at < lies.length) member.receive(one.from, lies[at]!(member, batch, one));
         else events[at - lies.length]!(member, one);
         member.settle();
-        expect(member.entries.length).toBeGreaterThanOrEqual(before);
+        ok(member.entries.length >= before, "it keeps what it has applied");
         promisesOf(member, promises);
         member.clearSent();
       }
