@@ -530,6 +530,7 @@ export class ReplicatedState {
     requestIds: RequestIds,
   ): Steps<{ readonly restored: readonly RestoredState[]; readonly used: ReadonlyMap<string, number> }> {
     const found: MachineDigest[] = [];
+    let restoringName: string | undefined;
     try {
       const missing = new Set(this.#machines.all);
       const restored: RestoredState[] = [];
@@ -543,6 +544,7 @@ export class ReplicatedState {
           );
         if (!missing.delete(named)) throw new MalformedError("a snapshot holds a machine twice");
         found.push(recorded);
+        restoringName = recorded.name;
         const pieces = machinePieces(reader);
         const state = yield* named.machine.restoring(pieces);
         for (const _ of pieces) throw new MalformedError("a machine left a part of its snapshot unread");
@@ -558,14 +560,16 @@ export class ReplicatedState {
       if (!equalBytes(stateDigest(head.rules, head.applied, sessions, requestIds, found), head.digest)) {
         throw new MalformedError("a snapshot's state does not have the digest that it says");
       }
-      for (const { machine, initialSnapshot } of missing)
+      for (const { name, machine, initialSnapshot } of missing) {
+        restoringName = name;
         restored.push(yield* machine.restoring(initialSnapshot));
+      }
       return { restored, used: new Map(found.map(({ name, version }) => [name, version])) };
     } catch (thrown) {
       const isLacked = thrown instanceof QuorateError && thrown.code === "DATA_VERSION";
       if (thrown instanceof MalformedError || isLacked) throw thrown;
       throw new MalformedError(
-        `the machine ${JSON.stringify(found.at(-1)?.name)} did not take its part of the snapshot: ${thrownMessage(thrown)}`,
+        `the machine ${JSON.stringify(restoringName)} did not take its part of the snapshot: ${thrownMessage(thrown)}`,
         { cause: thrown },
       );
     }

@@ -106,9 +106,9 @@ describe("a snapshot", () => {
       const other = new StateLog(machines);
       other.command(other.open(2), 1, mapCommands.put("k", value("old")));
       const digest = hex(other.state.digest());
-      expect(() => {
-        other.state.restore(before.state.snapshot());
-      }).toThrow(MalformedError);
+      const restore = (): void => other.state.restore(before.state.snapshot());
+      expect(restore).toThrow(MalformedError);
+      expect(restore).toThrow(`the machine "${fails}"`);
       expect(hex(other.state.digest())).toBe(digest);
       expect(get(other.state, "k")).toBe('"old"');
     }
