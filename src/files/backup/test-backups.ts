@@ -18,18 +18,19 @@ export interface Sample {
   readonly pieces: readonly SnapshotPiece[];
 }
 
-const machines: Readonly<Record<string, AnyStateMachine>> = { map: mapMachine() };
+type Machines = Readonly<Record<string, AnyStateMachine>>;
 
 /** A map with some keys, from a member of a group of three, in small pieces. */
 export function sample(
   keys = 20,
-  { pieceBytes = 100, known = machines }: { pieceBytes?: number; known?: typeof machines } = {},
+  { pieceBytes = 100, known = { map: mapMachine() } }: { pieceBytes?: number; known?: Machines } = {},
 ): Sample {
   const log = new StateLog(known);
   const session = log.open(5);
   for (let key = 1; key <= keys; key++) {
     const put = mapCommands.put(`key ${key}`, value(`value ${key}`));
-    log.command(session, key, put, { requestId: `request ${key}` });
+    const { kind } = log.command(session, key, put, { requestId: `request ${key}` });
+    if (kind !== "answered") throw new Error("a sample needs a new map");
   }
   // A kind of state counts as used from its first command on.
   const others = Object.keys(known).filter((name) => name !== "map");
