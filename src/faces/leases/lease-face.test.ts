@@ -331,6 +331,7 @@ describe("a lease", () => {
     let endedAtMs = 0;
     void bob.leases.acquire("deploy", { timeoutMs: 3000 }).catch(() => (endedAtMs = small.nowMs));
     await small.pass(50_000);
+    expect(endedAtMs).toBeGreaterThanOrEqual(3000);
     expect(endedAtMs).toBeLessThan(3100);
     ann.connection.mend();
     expect((await during(5000, patient)).name).toBe("deploy");
@@ -484,11 +485,11 @@ describe("a resource that checks tokens", () => {
       const resource = new Resource();
       const holders = ["ann", "bob", "cyd", "dan"].map(join);
       const held = new Map<string, Lease>();
-      let grants = 0;
+      const tokens: number[] = [];
       const work = async (holder: Holder, name: string): Promise<void> => {
         while (small.nowMs < 300_000) {
           const lease = await holder.leases.acquire("deploy", { ttlMs: 3000, timeoutMs: 400_000 });
-          grants += 1;
+          tokens.push(lease.token);
           // Clients are paused or cut off at random. At most one of the running clients may believe that it holds the lease.
           held.set(name, lease);
           for (let count = prng.between(1, 5); count > 0; count--) {
@@ -521,7 +522,10 @@ describe("a resource that checks tokens", () => {
       }
       await small.pass(60_000);
       await Promise.all(works);
-      expect(grants).toBeGreaterThan(30);
+      expect(tokens.length).toBeGreaterThan(30);
+      expect(tokens, "each holder has a higher token").toEqual(
+        [...new Set(tokens)].toSorted((a, b) => a - b),
+      );
       expect(new Set(resource.writers).size).toBe(holders.length);
     },
   );

@@ -402,10 +402,12 @@ describe("many workers", () => {
       const workers = ["ann", "bob", "cyd", "dan"].map(join);
       const ending = new AbortController();
       const done: string[] = [];
+      const begun: Task<string>[] = [];
       const works = workers.map(async ({ queues, clock, client }) =>
         queues.work(
           "mail",
           async (task) => {
+            begun.push(task);
             await new Promise<void>((resolve) => clock.after(prng.between(10, 4000), resolve));
             if (resource.write(client.proposer, task) && (await task.acknowledge())) done.push(task.value);
           },
@@ -436,6 +438,12 @@ describe("many workers", () => {
       await small.pass(10_000);
       await Promise.all([...works, ...enqueued]);
       expect([...resource.done.keys()].toSorted()).toEqual(letters.toSorted());
+      for (const letter of letters) {
+        const tokens = begun.filter(({ value }) => value === letter).map(({ token }) => token);
+        expect(tokens, "each attempt has a higher token").toEqual(
+          [...new Set(tokens)].toSorted((a, b) => a - b),
+        );
+      }
       // A task may be done although its acknowledgement came too late, but none is acknowledged twice.
       expect(new Set(done).size).toBe(done.length);
       const left = boss.queues.list();
