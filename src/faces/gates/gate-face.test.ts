@@ -132,12 +132,14 @@ describe("an action behind a gate", () => {
   });
 
   it("is free at once if the client that was entering leaves", async () => {
-    const { small, join, during } = world();
+    const { join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
+    // Open the session first, or the request would not leave before the abort.
+    await during(100, ann.gates.forget("another"));
     const change = new AbortController();
     const leaves = ann.gates.once("refund:17", 42, () => "paid", { signal: change.signal });
     const left = leaves.catch(async () => ann.client.closeGracefully());
-    await small.pass(0);
+    ann.clock.tick();
     change.abort();
     await during(100, left);
     expect(
