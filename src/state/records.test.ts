@@ -1,8 +1,9 @@
 /** Compares the records of a map with a simple model, including frozen views. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { encodeText } from "../core/index.ts";
 import { emptyHash, HashSum, hashRange } from "./hash.ts";
+import { KeyIndex } from "./key-index.ts";
 import { fixedHashKey, keyedHash } from "./keyed-hash.ts";
 import { Records, type VersionedRecord } from "./records.ts";
 import { recordOf } from "./test-map.ts";
@@ -95,6 +96,7 @@ describe("the records of a map", () => {
   });
 
   it("reuse the slots of deleted keys", () => {
+    using add = vi.spyOn(KeyIndex.prototype, "add");
     const records = new Records(fixedHashKey);
     const record = recordOf("k", new Uint8Array(10));
     for (let version = 1; version <= 1000; version++) {
@@ -104,6 +106,7 @@ describe("the records of a map", () => {
     records.set(record, 1001);
     records.checkInvariants();
     expect(records.size).toBe(6);
+    expect(new Set(add.mock.calls.map(([slot]) => slot)).size).toBe(6);
     expect(records.heldBytes).toBeLessThanOrEqual(2 * 16 * 1024);
   });
 });

@@ -1,5 +1,6 @@
 import { equal } from "node:assert/strict";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { Queue } from "../../core/queue.ts";
 import { PendingCommand } from "./pending-command.ts";
 import { CommandQueue } from "./command-queue.ts";
 
@@ -40,7 +41,12 @@ describe("the command queue", () => {
       line.callerLeft();
     }
     expect(line.count).toBe(1);
+    // `count` and `clear` hide settled commands, so look at what `clear` finds.
+    using stored = vi.spyOn(Queue.prototype, "toArray");
     expect(line.clear()).toEqual([first]);
+    const kept = stored.mock.results.flatMap(({ value }): unknown => value);
+    expect(kept[0]).toBe(first);
+    expect(kept.length).toBeLessThan(2000);
   });
 
   test("keeps ten thousand commands in order", () => {
