@@ -98,6 +98,7 @@ describe("a transaction", () => {
   });
 
   const put = [4, 0, 0, 0, 0, 1, 0, 0x61];
+  const tooManyPuts = Array.from({ length: limits.mapTransactionKeysMax + 1 }, (_, at) => put.with(-1, at));
   it.each([
     ["a key twice", [3, 0, 2, ...put, 2, 0, 0, 0, 1, 0x61]],
     ["a delete whose key is not text, after a valid put", [3, 0, 2, ...put, 2, 0, 0, 0, 1, 0xff]],
@@ -105,7 +106,7 @@ describe("a transaction", () => {
     ["a comparison whose key is not text", [3, 1, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0xff, 1, ...put]],
     ["another transaction", [3, 0, 1, 3, 0, 0, 0, 3, 0, 0]],
     ["an empty command", [3, 0, 1, 0, 0, 0, 0]],
-    ["more keys than the limit", [3, 0, limits.mapTransactionKeysMax + 1]],
+    ["more keys than the limit", [3, 0, tooManyPuts.length, ...tooManyPuts.flat()]],
     ["trailing bytes", [3, 0, 1, ...put, 0]],
   ])("S7: is rejected as a whole if it contains %s", (_what, bytes) => {
     const subject = new TestMap();

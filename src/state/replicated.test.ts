@@ -438,6 +438,14 @@ describe("digests", () => {
     log.open(9);
     note();
     expect(digests.size).toBe(6);
+    // Those all differ in their index. These differ only in a session, a request id, or a machine's data.
+    const digestWith = ({ nonce = 1, requestId = "", text = "v" }): string => {
+      const each = withMap();
+      each.command(each.open(nonce), 1, mapCommands.put("k", value(text)), { requestId });
+      return hex(each.state.digest());
+    };
+    for (const change of [{ nonce: 2 }, { requestId: "r" }, { text: "w" }])
+      expect(digestWith(change)).not.toBe(digestWith({}));
     // Unused machines are not in digests, so agents may have different ones.
     const [one, other] = [new StateLog({ a: mapMachine() }), new StateLog({ b: mapMachine() })];
     expect(one.state.digest()).toEqual(other.state.digest());
