@@ -282,16 +282,20 @@ describe("closing", () => {
     expect(stage.recovered("a")).toEqual(["1"]);
   });
 
-  it("waits for a segment in preparation, and leaves no unfinished one behind", () => {
-    const stage = new JournalStage().open();
-    stage.append("a", "1");
-    stage.flush();
-    let closed = false;
-    stage.journal.close(() => (closed = true));
-    stage.clock.run();
-    expect(closed).toBe(true);
-    stage.open();
-    expect(stage.disk.list().filter((name) => name.endsWith(".temporary"))).toEqual([]);
+  it("waits for a segment in preparation, which the next start deletes", () => {
+    // The seed decides whether the sync of the block or that of the segment ends last.
+    for (let seed = 1; seed <= 10; seed++) {
+      const stage = new JournalStage({ seed });
+      const problems = watchFiles(stage.disk);
+      stage.open().append("a", "1");
+      stage.flush();
+      const closed: string[][] = [];
+      stage.journal.close(() => closed.push(problems()));
+      stage.clock.run();
+      expect(closed, `seed ${seed}`).toEqual([[]]);
+      stage.open();
+      expect(stage.disk.list().filter((name) => name.endsWith(".temporary"))).toEqual([]);
+    }
   });
 
   it.each([undefined, "error", "full"] as const)(

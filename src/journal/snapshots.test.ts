@@ -437,10 +437,11 @@ describe("an inspection", () => {
 describe("a store that is closed", () => {
   it("waits for its syncs, closes its files, and calls only the callback of `close`", () => {
     const stage = new SnapshotStage();
+    const problems = watchFiles(stage.disk);
     const results = stage.begin(nameOf(3), stateBytes(3, 500));
     for (let steps = 0; steps < 6; steps++) stage.clock.step();
     const events: string[] = [];
-    stage.store.close(() => events.push("closed"));
+    stage.store.close(() => events.push("closed", ...problems()));
     expect(events).toEqual([]);
     stage.clock.run();
     expect(events).toEqual(["closed"]);
