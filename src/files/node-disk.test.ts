@@ -182,9 +182,11 @@ describe("the disk over node:fs", () => {
     const disk = new NodeDisk(path);
     const file = disk.open("a", "create");
     let answered = false;
-    const done = synced(file).then((error) => {
-      answered = true;
-      return error;
+    const done = new Promise((resolve) => {
+      file.sync((error) => {
+        answered = true;
+        resolve(error);
+      });
     });
     expect(answered).toBe(false);
     expect(await done).toBeUndefined();

@@ -45,10 +45,11 @@ describe("time that has passed", () => {
   });
 
   test("keeps pace with the monotonic clock while the machine is awake", async () => {
-    const [beforeMs, passedMs] = [nodeFaceClock.nowMs(), nodeFaceClock.passedMs()];
+    const [passedMs, beforeMs] = [nodeFaceClock.passedMs(), nodeFaceClock.nowMs()];
     await new Promise((resolve) => setTimeout(resolve, 20));
     const [tookMs, tookPassedMs] = [nodeFaceClock.nowMs() - beforeMs, nodeFaceClock.passedMs() - passedMs];
-    expect(Math.abs(tookPassedMs - tookMs)).toBeLessThan(1000);
+    expect(tookPassedMs).toBeGreaterThan(tookMs - 1);
+    expect(tookPassedMs).toBeLessThan(tookMs + 1000);
   });
 
   test("is known in a sandbox of macOS, which forbids reading the uptime", { timeout: 30_000 }, () => {

@@ -134,6 +134,9 @@ describe("the scheduler", () => {
     let ran = 0;
     const soon = systemClock.monotonic();
     scheduler.at(soon, () => (ran += 1))();
+    await new Promise<void>((resolve) => void scheduler.at(soon, resolve));
+    expect(ran).toBe(0);
+
     scheduler.at(soon, () => (ran += 1));
     scheduler.soon(() => (ran += 1));
     scheduler.afterBatch(() => (ran += 1));
