@@ -1,5 +1,7 @@
 /** etcd's URLs, timeouts and messages. Calls are mocked here: `test/integration` has a real etcd. */
-import { afterEach, expect, test, vi } from "vitest";
+import { syncBuiltinESMExports } from "node:module";
+import timers from "node:timers/promises";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Finder } from "./finder.ts";
 import { GrpcClient, ProtobufMessage } from "./grpc.ts";
 import { openEngine } from "./url.ts";
@@ -66,9 +68,17 @@ test.each(["junk", "null", "{}"])("the value %s is refused as a head, and as a p
   await expect(engine.parts([[0, 0]], 1)).rejects.toHaveProperty("code", "DATA_CORRUPT");
 });
 
-test("a client waits for a silent database only as long as it was told to", async () => {
+test("a client waits for a silent database only as long as it was told to, but at least a second", async () => {
   vi.spyOn(GrpcClient.prototype, "call").mockReturnValue(new Promise(() => {}));
-  await expect(Finder.open(`etcd://${members}`, 1)).rejects.toThrow("does not answer");
+  const sleep = vi.spyOn(timers, "setTimeout").mockImplementation(async () => timers.setImmediate());
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    sleep.mockRestore();
+    syncBuiltinESMExports();
+  });
+  for (const waitMs of [3000, 1])
+    await expect(Finder.open(`etcd://${members}`, waitMs)).rejects.toThrow("does not answer");
+  expect(sleep.mock.calls.map(([ms]) => ms)).toEqual([3000, 1000]);
 });
 
 test("a failure names each member that was tried, until one answers", async () => {
