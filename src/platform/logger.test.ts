@@ -12,15 +12,12 @@ test("an async logger that rejects does not end the process", async () => {
   expect(unhandled).not.toHaveBeenCalled();
 });
 
-test("an error is described with its code, if that is a text", () => {
-  expect(describeError(Object.assign(new Error("no room"), { code: "ENOSPC" }))).toBe("ENOSPC: no room");
-  expect(describeError(new DOMException("It was aborted", "AbortError"))).toBe("It was aborted");
-});
-
 test("errors in a log are one line with the system's code, and no stack", () => {
   const error = Object.assign(new Error("no space"), { code: "ENOSPC" });
   expect(describeError(error)).toBe("ENOSPC: no space");
   expect(describeError(Object.assign(new Error("EIO: broken"), { code: "EIO" }))).toBe("EIO: broken");
+  // Its code is a number.
+  expect(describeError(new DOMException("It was aborted", "AbortError"))).toBe("It was aborted");
   expect(describeError("text")).toBe("text");
   silentLogger.error("nobody hears this");
 });
