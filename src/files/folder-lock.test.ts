@@ -238,6 +238,8 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
   });
 
   test("that was taken over during a suspension stops the old owner before it writes", async () => {
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    onTestFinished(() => void vi.useRealTimers());
     const path = join(temporaryFolder(), "agent_1");
     createDataFolder(path, { agent: "agent_1" });
     const folder = await DataFolder.open(path);
@@ -251,7 +253,9 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     expect((await failure(() => file.write(0, new Uint8Array(1)))).code).toBe("DATA_FOREIGN");
     expect((await failure(() => folder.disk.remove("x"))).code).toBe("DATA_FOREIGN");
     // After a real suspension, the periodic check may run before the first write.
-    await new Promise((resolve) => folder.watch(resolve));
+    const checked = new Promise((resolve) => folder.watch(resolve));
+    vi.advanceTimersByTime(1000);
+    await checked;
     expect((await failure(() => file.write(0, new Uint8Array(1)))).code).toBe("DATA_FOREIGN");
     file.close();
     folder.close();

@@ -48,6 +48,8 @@ test.runIf(process.platform === "linux")(
 );
 
 test("an owner shows that it lives to a waiter that sees no new modification time, as in gVisor", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
   const [folder, cached] = [temporaryFolder(), temporaryFolder()];
   const lock = await FolderLock.acquire(folder);
   onTestFinished(() => lock.release());
@@ -58,6 +60,7 @@ test("an owner shows that it lives to a waiter that sees no new modification tim
   };
   let seen = text();
   const first = seen;
+  vi.advanceTimersByTime(1000);
   await until(() => (seen = text()) !== first, "the content changes");
   show(first);
   const silent = isSilent(cached, 1, 1);
