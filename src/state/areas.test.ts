@@ -2,6 +2,7 @@
  * Goal: overlapping areas have one holder, the line is fair, and nobody waits for ever. Method: commands on the machine alone; and
  * random clients that ask, release and die, checked after each command by a model that knows nothing of the machine.
  */
+import { deepEqual, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
@@ -244,7 +245,7 @@ describe("random clients", () => {
           const rivals = [...asked.values()].filter(
             (other) => other.holder !== holder && other.heldUntil > areas.timeMs && !(shared && other.shared),
           );
-          expect(kind === "held" && rivals.some((other) => clash(other.wanted, wanted))).toBe(false);
+          ok(kind !== "held" || !rivals.some((other) => clash(other.wanted, wanted)));
           return kind;
         };
         const leave = (holder: string, wanted: string): void => {
@@ -259,7 +260,7 @@ describe("random clients", () => {
           // The command has granted all that it can, so one without an effect grants no more.
           const { held } = areas;
           if (does !== "restore") areas.leave("nobody", "a");
-          expect(areas.held).toEqual(held);
+          deepEqual(areas.held, held);
         }
         // No time passes from here on. A client releases its areas only once it waits for none.
         for (let rounds = 3 * asked.size; rounds > 0; rounds--) {

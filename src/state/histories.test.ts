@@ -77,7 +77,7 @@ class Play {
       case "open": {
         const number = this.log.open(each.nonce);
         const open = [...this.model.sessions.values()].find((session) => session.nonce === each.nonce);
-        expect(number).toBe(open?.number ?? index);
+        equal(number, open?.number ?? index);
         if (open === undefined) {
           this.model.sessions.set(index, { number: index, nonce: each.nonce, last: 0, answers: new Map() });
           this.#numbers.push(index);
@@ -168,7 +168,7 @@ class Play {
       );
       const reply = answer.kind === "answered" ? mapReplyCodec.decode(answer.bytes) : undefined;
       const version = reply?.kind === "found" ? reply.version : undefined;
-      expect(version).toBe(this.model.versions.get(`key/${key}`));
+      equal(version, this.model.versions.get(`key/${key}`));
     }
   }
 }

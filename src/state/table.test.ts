@@ -2,6 +2,7 @@
  * Goal: a table machine has the same state on every agent, whenever digests and snapshots are taken. Method: two
  * machines get the same commands; one is constantly digested and restored, the other never.
  */
+import { deepEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedError } from "../core/index.ts";
@@ -49,7 +50,7 @@ describe("a table machine", () => {
         const watched = new TestTable(parts);
         const quiet = new TestTable(parts);
         for (const [name, key, ms, look] of steps) {
-          expect(told(watched, name, key, ms)).toEqual(told(quiet, name, key, ms));
+          deepEqual(told(watched, name, key, ms), told(quiet, name, key, ms));
           if (look === "digest") watched.digest();
           if (look === "restore") watched.restore();
         }

@@ -1,4 +1,5 @@
 /** A backup's file is complete or absent, never replaces another one by accident, and any damage is detected before it is used. */
+import { equal } from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
@@ -133,10 +134,7 @@ describe("reading", () => {
     const whole = readFileSync(path);
     for (let length = whole.length - 1; length >= 0; length--) {
       truncateSync(path, length);
-      expect({ length, code: await codeOf(() => openBackup(path)) }).toEqual({
-        length,
-        code: "DATA_CORRUPT",
-      });
+      equal(await codeOf(() => openBackup(path)), "DATA_CORRUPT", `cut at ${length}`);
     }
     writeFileSync(path, Buffer.concat([whole, Buffer.alloc(1)]));
     expect(await codeOf(() => openBackup(path))).toBe("DATA_CORRUPT");
@@ -148,7 +146,8 @@ describe("reading", () => {
     for (let at = 0; at < whole.length; at++) {
       const flipped = Buffer.from(whole);
       flipped[at] = (flipped[at] ?? 0) ^ (1 << (at % 8));
-      writeFileSync(path, flipped);
+      // In place: ext4 flushes a file that was truncated and written again.
+      writeFileSync(path, flipped, { flag: "r+" });
       expect({ at, code: await codeOf(() => checkBackup(path, known)) }).toEqual({
         at,
         code: "DATA_CORRUPT",
