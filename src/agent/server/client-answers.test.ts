@@ -2,7 +2,7 @@
  * Goal: whatever the size and number of answers, a client that reads gets them all, one that does not is disconnected, and no
  * other client notices. Method: real sockets and a fake group; one buffer stands for many large answers.
  */
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { answersOf, connectRaw, command, type RawClient } from "../../../test/support/raw-client.ts";
 import { fakeCluster, type FakeAgent } from "../../../test/support/fake-agent.ts";
 import type { FakeGroup } from "../../../test/support/fake-group.ts";
@@ -11,6 +11,7 @@ import { concatBytes } from "../../core/bytes.ts";
 import { entrySequence, splitCommands } from "../../core/entry.ts";
 import { limits } from "../../core/limits.ts";
 import { decodeAnswer, encodeAnswer } from "../../state/index.ts";
+import { holdTimers, turns } from "../../net/test-timers.ts";
 
 const small = encodeAnswer("answered", 1, new Uint8Array(8));
 const large = encodeAnswer("answered", 1, new Uint8Array(100_000));
@@ -65,17 +66,6 @@ async function warmUp(group: FakeGroup, client: RawClient): Promise<void> {
   await until(() => answersOf(client).length === 2000, "all answers");
   client.frames.splice(0);
   group.proposals.splice(0);
-}
-
-/** From here on no timer fires unless the test lets time pass. */
-function holdTimers(): void {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
-  onTestFinished(() => void vi.useRealTimers());
-}
-
-async function turns(condition: () => boolean): Promise<void> {
-  for (let count = 0; count < 100_000 && !condition(); count++) await new Promise(setImmediate);
-  expect(condition()).toBe(true);
 }
 
 describe("answers that are decided faster than they can be sent", () => {
@@ -264,10 +254,11 @@ describe("a client's commands are admitted", () => {
 
   test("at once after a leader change, since those in flight may be lost", async () => {
     const { group, client } = await oneClient();
+    holdTimers();
     propose(client, 5, numbers(1, 60));
-    await until(() => handedIn(group).length > 0, "the first are handed in");
+    await turns(() => handedIn(group).length > 0);
     expect(handedIn(group).length).toBeLessThan(60);
     group.lead("follower", "agent_2", 2);
-    await until(() => handedIn(group).length === 60, "the others, too");
+    await turns(() => handedIn(group).length === 60);
   });
 });

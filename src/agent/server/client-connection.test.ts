@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { connectRaw, command } from "../../../test/support/raw-client.ts";
 import { FakeAgent, fakeCluster } from "../../../test/support/fake-agent.ts";
 import type { FakeGroup } from "../../../test/support/fake-group.ts";
@@ -9,6 +9,7 @@ import { readToEnd } from "../../log/layout.ts";
 import { ClientPool } from "../../client/client-pool.ts";
 import { requests } from "../../net/requests.ts";
 import type { FrameKind, FrameWriter } from "../../net/frame.ts";
+import { holdTimers, turns } from "../../net/test-timers.ts";
 
 const answer = Uint8Array.of(1, 2, 3);
 const question = Uint8Array.of(9);
@@ -106,21 +107,28 @@ describe("a client that breaks the rules is closed with one line, and nothing el
   test("pitfall 29: one with too many commands under way is read no further until answers come, or a second has passed", async () => {
     const { agents, groups } = await fakeCluster(1);
     const [group] = groups as [FakeGroup];
-    const { send } = await connectRaw(agents[0]!);
+    const { send, frames } = await connectRaw(agents[0]!);
     const many = concatBytes(
       Array.from({ length: limits.clientRequestsMax }, (_, at) => command(5, at + 1, 0)),
     );
+    const expectUnread = async (sequence: number, proposalCount: number): Promise<void> => {
+      send("propose", (writer) => writer.uint8(0).raw(command(5, sequence)));
+      // A command would wait even if the agent read it. This request would get its answer at once.
+      send("status", (writer) => writer.uint32(sequence).uint8(0));
+      for (let count = 0; count < 200; count++) await new Promise(setImmediate);
+      expect(group.proposals).toHaveLength(proposalCount);
+      expect(frames.map(({ kind }) => kind)).not.toContain("statusAnswer");
+    };
+    holdTimers();
     send("propose", (writer) => writer.uint8(0).raw(many));
-    await until(() => group.proposals.length === 1, "they arrive");
-    send("propose", (writer) => writer.uint8(0).raw(command(5, 99_999)));
-    await pause(100);
-    expect(group.proposals).toHaveLength(1);
+    await turns(() => group.proposals.length === 1);
+    await expectUnread(99_999, 1);
     group.apply(5, 1, answer);
-    await until(() => group.proposals.length === 2, "an answer makes room");
-    send("propose", (writer) => writer.uint8(0).raw(command(5, 99_998)));
-    await pause(100);
-    expect(group.proposals).toHaveLength(2);
-    await until(() => group.proposals.length === 3, "lost answers do not block it for ever");
+    await turns(() => group.proposals.length === 2);
+    await expectUnread(99_998, 2);
+    // Commands count as lost once they have been under way from one check to the next.
+    vi.advanceTimersByTime(2 * limits.clientPausedMsMax);
+    expect(group.proposals).toHaveLength(3);
   });
 });
 
