@@ -191,6 +191,10 @@ describe("proposals and their ids", () => {
     await a.propose("v", { requestId: "r" });
     expect(await keep(a.peer("b")).propose("v", { requestId: "r" })).toBe("v");
     expect(await rejectionOf(a.propose("w", { requestId: "r" }))).toMatchObject({ code: "REJECTED" });
+    await a.propose("end");
+    const values: unknown[] = [];
+    for await (const { value } of a.entries()) if (values.push(value) === 2) break;
+    expect(values).toEqual(["v", "end"]);
   });
 });
 

@@ -30,13 +30,18 @@ describe.each(Object.keys(mechanisms) as LogMechanism[])("%s", (mechanism) => {
     await first.propose("again", { requestId: "r" });
     await second.propose("again", { requestId: "r" });
     expect(await second.learnDecision("r")).toBe("again");
+    await first.propose("end");
     const read = async (log: Log<typeof kinds>): Promise<unknown[]> => {
       const found: unknown[] = [];
-      for await (const { value } of log.entries({ from: 1 })) if (found.push(value) === 21) return found;
+      for await (const { value } of log.entries({ from: 1 })) {
+        if (value === "end") break;
+        found.push(value);
+      }
       return found;
     };
     const [one, other] = await Promise.all([read(first), read(second)]);
     expect(one).toEqual(other);
+    expect(one).toHaveLength(21);
     expect(one.filter((value) => value === "again")).toHaveLength(1);
   });
 
