@@ -29,10 +29,10 @@ function never<T>(): T {
 
 test("a mechanism decides the handle's type", () => {
   expectTypeOf<Mechanism>().toEqualTypeOf<"raft" | "paxos" | "pbft" | "gossip">();
-  const raft = (): unknown => createConsensus("raft", "a", []);
-  expectTypeOf(raft).returns.toBeUnknown();
+  const raft = () => createConsensus("raft", "a", []);
+  expectTypeOf(raft).returns.toEqualTypeOf<Log>();
   expectTypeOf(createConsensus<"raft">).returns.toEqualTypeOf<Log>();
-  const byName: (name: string) => Group = (name) => createConsensus(name, "a", []);
+  const byName = (name: string) => createConsensus(name, "a", []);
   expectTypeOf(byName).returns.toEqualTypeOf<Group>();
 });
 
