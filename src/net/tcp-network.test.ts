@@ -101,8 +101,10 @@ describe("a link", () => {
     }
     await until(() => one.received.length === 200 && other.received.length === 200, "everything arrives");
     expect(other.rounds()).toEqual(Array.from({ length: 200 }, (_, at) => at));
-    const evens = one.rounds().filter((round) => round % 2 === 0);
-    expect(evens).toEqual(evens.toSorted((a, b) => a - b));
+    for (const parity of [0, 1]) {
+      const ofChannel = one.rounds().filter((round) => round % 2 === parity);
+      expect(ofChannel).toEqual(Array.from({ length: 100 }, (_, at) => 2 * at + parity));
+    }
     expect(other.received[0]).toEqual({
       from: "agent_1",
       group: "main",
@@ -335,12 +337,15 @@ describe("a handshake is refused, with the reason,", () => {
 
   test("an agent that dialled the wrong one logs it once and keeps trying", async () => {
     const [one, other] = await pair();
-    await new FakeAgent("agent_3", other.port, { agent_1: one.port }).start();
+    const wrong = await new FakeAgent("agent_3", other.port, { agent_1: one.port }).start();
     await one.start();
     await until(() => one.notes.lines.length > 0, "a line in the log");
     await pause(100);
     expect(one.notes.count("is down")).toBe(1);
     expect(one.notes.lines[0]).toContain("this is agent agent_3, not agent_2");
+    await wrong.close();
+    await other.start();
+    await until(() => one.links.includes("agent_2 up"), "it finds the right one");
   });
 
   test("a server that is no agent is logged as such", async () => {
