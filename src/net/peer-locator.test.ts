@@ -5,11 +5,12 @@
 import { createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { FakeAgent, testCluster } from "../../test/support/fake-agent.ts";
-import { freePort, until } from "../../test/support/runtime.ts";
+import { freePort, pause, until } from "../../test/support/runtime.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { AgentId } from "../core/ids.ts";
 import { parseAddress } from "../platform/address.ts";
 import { PeerLocator } from "./peer-locator.ts";
+import { speedUpTimers } from "./test-timers.ts";
 
 const at = (port: number) => parseAddress(`127.0.0.1:${port}`);
 const other = "agent_2" as AgentId;
@@ -53,6 +54,7 @@ async function follower(
 }
 
 test("a peer that does not answer is found where somebody says that it is", async () => {
+  speedUpTimers();
   const { agent, locator } = await follower("agent_1", { agent_2: await freePort() });
   const moved = await aPeer(other, { agent_1: agent.port });
   locator.heard(other, at(await freePort()));
@@ -84,6 +86,7 @@ test("an agent that shows another key is not accepted as the peer", async () => 
 });
 
 test("an agent that shows no key is not accepted as the peer", async () => {
+  speedUpTimers();
   const { agent, locator } = await follower("agent_1", { agent_2: await freePort() });
   const [silent, moved] = [
     await new FakeAgent(other, await freePort(), { agent_1: 1 }).start(),
@@ -96,6 +99,7 @@ test("an agent that shows no key is not accepted as the peer", async () => {
 });
 
 test("two peers that have swapped addresses are both found", async () => {
+  speedUpTimers();
   const [one, two] = [await freePort(), await freePort()];
   const { agent, locator } = await follower("agent_1", { agent_2: one, agent_3: two });
   await aPeer("agent_3", { agent_1: agent.port }, one);
@@ -120,6 +124,7 @@ test("the new address of a peer that dials us is learned, and its link stays", a
 });
 
 test("the group's address for a peer is tried first, and the previous one is remembered", async () => {
+  speedUpTimers();
   const port = await freePort();
   const { agent, locator } = await follower("agent_1", { agent_2: port });
   const outdated = await freePort();
@@ -204,6 +209,7 @@ test("neither an agent of another cluster nor a web server becomes a peer", asyn
 });
 
 test("a closed search finds nobody", async () => {
+  speedUpTimers();
   const [own, late] = [await freePort(), await freePort()];
   const agent = await new FakeAgent("agent_1", own).start();
   const closed = seek(agent, [late]);
@@ -214,5 +220,7 @@ test("a closed search finds nobody", async () => {
   const witness = await new FakeAgent("agent_3", await freePort()).start();
   seek(witness, [late]);
   await until(() => witness.network.peers.length > 0, "another one finds it");
+  // Longer than any back-off.
+  await pause(2000);
   expect(agent.network.peers).toEqual([]);
 });
