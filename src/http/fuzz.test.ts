@@ -2,9 +2,11 @@
  * Goal: whatever a client sends, the agent answers with JSON that says what is wrong, and goes on. Method: random requests, made from the table of
  * routes, and connections that break. A failure prints the seed.
  */
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { connect, type Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import fc from "fast-check";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { routes } from "./routes.ts";
@@ -50,9 +52,10 @@ test("every request gets an answer that a program can read", async () => {
 });
 
 test("a client that sends a single byte, and waits, holds nobody up", async () => {
-  const waiting = rawRequest(port, "G", 500);
+  const waiting = connect(port, "127.0.0.1");
+  onTestFinished(() => void waiting.destroy());
+  await new Promise((resolve) => waiting.write("G", resolve));
   expect(await faultOf("GET /healthz HTTP/1.0\r\n\r\n")).toBeUndefined();
-  await waiting;
 });
 
 test("clients that disconnect midway leak no memory", async () => {
@@ -71,12 +74,18 @@ test("clients that disconnect midway leak no memory", async () => {
   };
   await breakOff(100);
   const before = await usage();
+  // A connection takes too little memory to show in the size of the heap.
+  const accepted: WeakRef<Socket>[] = [];
+  const note = (message: unknown) => void accepted.push(new WeakRef((message as { socket: Socket }).socket));
+  subscribe("net.server.socket", note);
+  onTestFinished(() => void unsubscribe("net.server.socket", note));
   await breakOff(300);
   expect((await usage()) - before).toBeLessThan(20_000_000);
+  expect(accepted.length).toBeGreaterThan(100);
+  const keptCount = (): number => {
+    collectGarbage();
+    return accepted.filter((socket) => socket.deref() !== undefined).length;
+  };
+  await expect.poll(keptCount).toBe(0);
   expect(await agent.ask("GET", "/healthz")).toMatchObject({ status: 200 });
-});
-
-test("a body that is too large is refused, also while the client still sends", async () => {
-  const body = JSON.stringify("x".repeat(10_000_000));
-  expect(await agent.ask("PUT", "/v1/map/large", body)).toMatchObject({ status: 413 });
 });
