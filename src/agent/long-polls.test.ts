@@ -2,11 +2,11 @@
 import { describe, expect, test, vi } from "vitest";
 import type { FakeGroup } from "../../test/support/fake-group.ts";
 import { ManualTime } from "../../test/support/manual-time.ts";
-import { until } from "../../test/support/runtime.ts";
 import { microsFromMs, type Micros } from "../core/ids.ts";
 import type { Scheduler } from "../driver/world.ts";
 import { systemClock } from "../platform/clock.ts";
 import type { CampaignResult, ChangesResult, EntriesResult } from "../net/gateway.ts";
+import { campaignCheckMs } from "./campaign.ts";
 import { handOver } from "./hand-over.ts";
 import { turn, answer, question, hosted } from "./test-hub.ts";
 
@@ -207,12 +207,15 @@ describe("a campaign", () => {
     expect(await campaign((group) => group.lead("follower", undefined, 5))).toEqual([]);
   });
 
-  test("that changes nothing, because the leader is alive, ends after a timeout", async () => {
-    const { group, hub } = hosted();
+  test("that changes nothing, because the leader is alive, ends after a timeout", () => {
+    const time = new ManualTime();
+    const { group, hub } = hosted(time, time);
     group.lead("follower", "agent_2", 4);
     const got: CampaignResult[] = [];
     hub.campaign((result) => got.push(result));
-    await until(() => got.length > 0, "it is over");
+    time.pass(campaignCheckMs - 1);
+    expect(got).toEqual([]);
+    time.pass(1);
     expect(got).toEqual([{ kind: "over", leading: false }]);
   });
 

@@ -8,6 +8,7 @@ import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { Connection } from "../net/connection.ts";
 import { deniedError } from "../net/gateway.ts";
+import { speedUpTimers } from "../net/test-timers.ts";
 import { deniedStart } from "../state/access.ts";
 import { ClientLink, overdueLinksMax } from "./client-link.ts";
 import { ClientPool } from "./client-pool.ts";
@@ -145,6 +146,7 @@ describe("another cluster at a given address", () => {
   });
 
   test("is not used because the client's own agent was silent for a moment", async () => {
+    speedUpTimers();
     const { address, visits } = await stranger();
     const silent = await silentServer();
     const { pool, gateway } = client({ agents: [silent.address, address] });
@@ -277,6 +279,7 @@ describe("finding the leader", () => {
   });
 
   test("it leaves an agent that has known no leader for a second for one that does, even right after connecting", async () => {
+    speedUpTimers();
     const { agents, groups } = await fakeCluster(4);
     leads(groups, 0);
     const { gateway } = client({ agents: [agents[0]!.address] });
@@ -294,6 +297,7 @@ describe("finding the leader", () => {
   });
 
   test("it leaves an agent without a leader even for one that is far away", async () => {
+    speedUpTimers();
     const { agents, groups } = await fakeCluster(2);
     groups[0]!.lead("candidate", undefined, 2);
     groups[1]!.lead("leader", "agent_2", 2);
@@ -309,6 +313,7 @@ describe("finding the leader", () => {
   });
 
   test("if no agent knows a leader, it stays with its agent and keeps asking the others", async () => {
+    speedUpTimers();
     const { agents, groups } = await fakeCluster(2);
     for (const group of groups) group.lead("follower", undefined, 2);
     let rounds = 0;
@@ -341,6 +346,7 @@ describe("finding the leader", () => {
   });
 
   test("it fails over from an agent that stops answering", async () => {
+    speedUpTimers();
     const { groups, gateway, proxy } = await behindProxy();
     proxy.isStuck = true;
     groups[1]!.lead("follower", undefined, 2);

@@ -13,6 +13,7 @@ import { Connection, type ConnectionHandler, type FrameSource } from "./connecti
 import { encodeFrame, FrameWriter, type Frame, type OutgoingFrame } from "./frame.ts";
 import { PeerQueue } from "./peer-queue.ts";
 import { Credentials } from "./tls/credentials.ts";
+import { speedUpTimers } from "./test-timers.ts";
 
 /** A connection whose every event is remembered. */
 class End implements ConnectionHandler {
@@ -218,6 +219,7 @@ describe("a connection", () => {
   });
 
   test("closes although the other side does not read the last frame", async () => {
+    speedUpTimers();
     const [a, b] = await socketPair();
     const one = new End(a);
     b.pause();
