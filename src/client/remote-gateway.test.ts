@@ -34,6 +34,16 @@ test.each([
   },
 );
 
+/** An agent admits only a few large commands until their answers come. */
+function answerEach(group: FakeGroup): void {
+  const propose = group.propose.bind(group);
+  group.propose = (commands, options) => {
+    propose(commands, options);
+    for (const one of commands)
+      setImmediate(() => group.apply(entrySession(one, 0), entrySequence(one, 0), answer));
+  };
+}
+
 describe("commands and their answers", () => {
   test("travel together, in order, and come back to the listener", async () => {
     const { agents, groups } = await fakeCluster(1);
@@ -142,18 +152,20 @@ describe("commands and their answers", () => {
 
   test("commands beyond the queue limit are refused locally", async () => {
     const { agents, groups } = await fakeCluster(1);
+    answerEach(groups[0]!);
     const { gateway, log } = client({ agents: [agents[0]!.address] });
     await until(() => log.includes("interrupted"), "an agent is found");
     const count = Math.ceil(limits.linkQueueBytesMax / 1_000_000) + 4;
     for (let sequence = 1; sequence <= count; sequence++) gateway.propose([command(5, sequence, 1_000_000)]);
     expect(log.filter((line) => line.startsWith("refused"))).toEqual([]);
     await until(() => log.some((line) => line.startsWith("refused")), "it is told");
-    expect(log.at(-1)).toBe(`refused 5/${count} overloaded`);
+    expect(log.findLast((line) => line.startsWith("refused"))).toBe(`refused 5/${count} overloaded`);
     await until(() => groups[0]!.proposals.length > 10, "the others arrive");
   });
 
   test("of a batch larger than the whole queue, the first commands are still sent, in order", async () => {
     const { agents, groups } = await fakeCluster(1);
+    answerEach(groups[0]!);
     const { gateway, log } = client({ agents: [agents[0]!.address] });
     await until(() => log.includes("interrupted"), "an agent is found");
     const most = Math.floor(limits.linkQueueBytesMax / command(5, 1, 1_000_000).length);
@@ -362,7 +374,8 @@ describe("connecting and closing", () => {
   });
 
   test("an agent can't send its client to another machine, or anywhere that is no address", () => {
-    const { pool } = client({ agents: ["127.0.0.1:7400"] });
+    // Without a gateway, a pool dials nobody.
+    const pool = new ClientPool({ agents: ["127.0.0.1:7400"] });
     const agents = ["127.0.0.1:7401", "10.0.0.1:7400", "/tmp/other.sock", "nonsense"];
     pool.learn({
       agent: "agent_1",
