@@ -3,11 +3,13 @@
  * Method: real agents on loopback, connected through relays that record every byte, and visitors with no keys or wrong
  * ones.
  */
-import { connect as dial, createServer } from "node:net";
+import { once } from "node:events";
+import { connect as dial, createServer, type Socket } from "node:net";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "../core/limits.ts";
+import { holdTimers, turns } from "../net/test-timers.ts";
 import { Agent, connect, type RunningAgent } from "./agent-face.ts";
 import type { AgentOptions } from "./host-options.ts";
 import { TestKeys } from "../../test/support/keys.ts";
@@ -183,14 +185,20 @@ describe("at the port of an agent with keys", { timeout: 60_000 }, () => {
     const agent = await single(keys.folder);
     const port = Number(agent.address.split(":")[1]);
     let closed = 0;
-    const silent = Array.from({ length: limits.strangersMax + 10 }, () => {
-      const socket = dial(port, "127.0.0.1").on("error", () => {});
-      return socket.on("close", () => (closed += 1));
-    });
+    const silent: Socket[] = [];
     onTestFinished(() => {
       for (const socket of silent) socket.destroy();
     });
-    await until(() => closed === 10, "ten are turned away");
+    holdTimers();
+    while (silent.length < limits.strangersMax + 10) {
+      const socket = dial(port, "127.0.0.1").on("error", () => {});
+      silent.push(socket.on("close", () => (closed += 1)));
+      // Beyond the listen backlog, the kernel would retry only after a second.
+      await once(socket, "connect");
+    }
+    await turns(() => closed === 10);
+    vi.advanceTimersByTime(limits.handshakeMsMax);
+    vi.useRealTimers();
     await until(() => closed === silent.length, "the others have had their time");
     const ann = await keys.add("ann", { isAgent: false });
     await using host = await connect({ agents: [agent.address], keys: ann });

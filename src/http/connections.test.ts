@@ -1,5 +1,6 @@
 /** Goal: no client keeps others out, and an agent that closes waits for none. Method: a running agent, and bare sockets that do what libraries don't. */
 import { once } from "node:events";
+import { Server } from "node:http";
 import { connect, Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 
@@ -147,7 +148,13 @@ test("a proxy that sends a host name of its own is told what to send", async () 
 
 test("silent connections keep nobody out", async () => {
   const agent = await runningAgent();
-  const silent = Array.from({ length: limits.strangersMax + 100 }, () => new Client(agent));
+  const silent: Client[] = [];
+  while (silent.length < limits.strangersMax + 100) {
+    const client = new Client(agent);
+    silent.push(client);
+    // Beyond the listen backlog, the kernel would retry only after a second.
+    await once(client.socket, "connect");
+  }
   await until(() => silent.filter(({ socket }) => socket.closed).length >= 100, "the oldest go");
   await expectHealth(agent);
 });
@@ -195,9 +202,15 @@ test("at the connection limit, idle ones are closed; if all are busy, a new clie
 
 test("a request whose headers never end gets 408", async () => {
   const agent = await runningAgent();
+  using emit = vi.spyOn(Server.prototype, "emit");
   const client = new Client(agent, health.slice(0, -2));
   const trickle = setInterval(() => client.socket.write("x: y\r\n"), 100);
   onTestFinished(() => clearInterval(trickle));
+  await until(() => emit.mock.contexts.length > 0, "the server has the connection");
+  const server = emit.mock.contexts[0] as Server;
+  expect(server.headersTimeout).toBe(limits.handshakeMsMax);
+  // Node measures this time with a clock that we can't fake.
+  server.headersTimeout = 500;
   await client.reads("408 Request Timeout");
 });
 
