@@ -1,5 +1,7 @@
 /** Goal: no client is told that it holds what it has lost. Method: a running agent, and an operator who evicts its holders. */
 import { request } from "node:http";
+import { syncBuiltinESMExports } from "node:module";
+import timers from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { until } from "../../test/support/runtime.ts";
@@ -39,6 +41,19 @@ async function heard(url: string, body: unknown, count: number): Promise<readonl
   return events.map((event) => /"code":"(\w+)"/.exec(event)?.[1] ?? "held");
 }
 
+/** The next stream's pause before its first renewal lasts until the test calls the result. */
+function holdRenewal(): () => void {
+  let renew!: () => void;
+  const due = new Promise<void>((resolve) => (renew = resolve));
+  const sleep = vi.spyOn(timers, "setTimeout").mockReturnValueOnce(due);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    sleep.mockRestore();
+    syncBuiltinESMExports();
+  });
+  return renew;
+}
+
 const holdable = [
   ["/v1/leases/deploy", {}],
   ["/v1/areas", { areas: ["src"] }],
@@ -51,18 +66,21 @@ test.each(holdable)("a stream renews %s", async (path, body) => {
 
 test.each(holdable)("a stream of %s ends if its claim holds a later grant", async (path, body) => {
   const agent = await runningAgent();
-  const own = `${path}?claim=one&ttl=6s`;
+  const own = `${path}?claim=one&ttl=10m`;
   const holders = async (): Promise<unknown> => (await agent.ask("GET", path))["holders"];
+  const renew = holdRenewal();
   const events = heard(agent.url + own, body, 2);
   await expect.poll(holders, { timeout: 5000 }).toHaveLength(1);
   await agent.ask("DELETE", `${path}?claim=one`);
   await agent.ask("PUT", own, body);
+  renew();
   expect(await events).toEqual(["held", "LEASE_LOST"]);
 });
 
 test("a stream of areas ends, and renews nothing, if its claim holds other areas", async () => {
   const agent = await runningAgent();
-  const own = "/v1/areas?claim=one&ttl=6s";
+  const own = "/v1/areas?claim=one&ttl=10m";
+  const renew = holdRenewal();
   const events = heard(agent.url + own, { areas: ["src"] }, 2);
   await expect
     .poll(async () => (await agent.ask("GET", "/v1/areas"))["holders"], { timeout: 5000 })
@@ -71,6 +89,7 @@ test("a stream of areas ends, and renews nothing, if its claim holds other areas
   await agent.ask("PUT", own, { areas: ["docs"] });
   const commands = vi.spyOn(TableClient.prototype, "commandWithClaim");
   onTestFinished(() => commands.mockRestore());
+  renew();
   expect(await events).toEqual(["held", "LEASE_LOST"]);
   expect(commands).not.toHaveBeenCalled();
 });
