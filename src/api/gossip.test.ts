@@ -1,11 +1,12 @@
 /**
  * Goal: gossip groups behave the same within one process, on an agent, and through a client. Method: one suite for all
- * three, with real timers and sockets. Each step waits for a condition, never for a fixed time.
+ * three, with real timers and sockets. Each step waits for a condition, never for a fixed time. Its tests mostly wait
+ * for rounds of gossip, so they run concurrently.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test, type TestContext } from "vitest";
 import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { Agent, connect, type Host } from "./agent-face.ts";
@@ -23,28 +24,21 @@ const state = {
 };
 type Fleet = Gossip<typeof state>;
 
-const closers: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  // Close in reverse order: clients before their agents.
-  for (const close of closers.splice(0).toReversed()) await close();
-});
-
 /** Two handles of one fleet, at different agents. */
-type SetUp = () => Promise<readonly [Fleet, Fleet]>;
+type SetUp = (context: TestContext) => Promise<readonly [Fleet, Fleet]>;
 
-const inProcess: SetUp = async () => {
+const inProcess: SetUp = async (context) => {
   const first = createConsensus("gossip", "a", ["b", "c"], { state, network: new MemoryNetwork() });
   const second = first.peer("b");
-  closers.push(async () => {
+  context.onTestFinished(async () => {
     await Promise.all([first.close(), second.close()]);
   });
   return [first, second];
 };
 
-async function agents(): Promise<{ hosts: Host[]; addresses: string[] }> {
+async function agents(context: TestContext): Promise<{ hosts: Host[]; addresses: string[] }> {
   const place = mkdtempSync(join(tmpdir(), "quorate-gossip-"));
-  closers.push(async () => rmSync(place, { recursive: true, force: true }));
+  context.onTestFinished(async () => rmSync(place, { recursive: true, force: true }));
   const hosts: Host[] = [];
   const addresses: string[] = [];
   let cluster: string | undefined;
@@ -52,7 +46,7 @@ async function agents(): Promise<{ hosts: Host[]; addresses: string[] }> {
     const dataDir = join(place, id);
     ({ cluster } = Agent.init({ id, dataDir, cluster }));
     const agent = await Agent.start({ id, dataDir, listen: "127.0.0.1:0", join: addresses });
-    closers.push(async () => agent.close());
+    context.onTestFinished(async () => agent.close());
     hosts.push(agent);
     addresses.push(agent.address);
   }
@@ -67,16 +61,16 @@ async function met(fleets: readonly [Fleet, Fleet]): Promise<readonly [Fleet, Fl
   return fleets;
 }
 
-const ofAgents: SetUp = async () => {
-  const { hosts } = await agents();
+const ofAgents: SetUp = async (context) => {
+  const { hosts } = await agents(context);
   return met([handleOf(hosts[0]!), handleOf(hosts[1]!)]);
 };
 
-const ofClients: SetUp = async () => {
-  const { addresses } = await agents();
+const ofClients: SetUp = async (context) => {
+  const { addresses } = await agents(context);
   const open = async (address: string): Promise<Fleet> => {
     const client = await connect({ agents: [address], pin: true });
-    closers.push(async () => client.close());
+    context.onTestFinished(async () => client.close());
     return handleOf(client);
   };
   return met([await open(addresses[0]!), await open(addresses[1]!)]);
@@ -86,13 +80,15 @@ async function until(fleet: Fleet, isSo: (status: FleetStatus) => boolean): Prom
   for await (const status of fleet.watch()) if (isSo(status)) return;
 }
 
-describe.each<[string, SetUp]>([
+const setUps: [string, SetUp][] = [
   ["in one process", inProcess],
   ["through agents", ofAgents],
   ["through clients", ofClients],
-])("a fleet %s", (_, setUp) => {
-  test("one agent gets the value that another has set", async () => {
-    const [first, second] = await setUp();
+];
+
+describe.concurrent.each(setUps)("a fleet %s", (_, setUp) => {
+  test("one agent gets the value that another has set", async (context) => {
+    const [first, second] = await setUp(context);
     await first.startGossip();
     await first.setValue("config", { model: "v42" }, { seenBy: "all" });
     expect(await second.getValue("config")).toEqual({ model: "v42" });
@@ -100,16 +96,16 @@ describe.each<[string, SetUp]>([
     expect(await second.getValue("config")).toBeUndefined();
   });
 
-  test("a read after a version sees at least that change", async () => {
-    const [first, second] = await setUp();
+  test("a read after a version sees at least that change", async (context) => {
+    const [first, second] = await setUp(context);
     for (let load = 1; load <= 5; load++) {
       const version = await first.state.load.set("gpu0", load);
       expect(await second.state.load.get("gpu0", { after: version })).toBe(load);
     }
   });
 
-  test("each kind of value merges in its own way", async () => {
-    const [first, second] = await setUp();
+  test("each kind of value merges in its own way", async (context) => {
+    const [first, second] = await setUp(context);
     const seen = { seenBy: "all" } as const;
     await Promise.all([first.state.hits.add("home", 3, seen), second.state.hits.add("home", 4, seen)]);
     await Promise.all([first.state.peak.raise("ms", 7, seen), second.state.peak.raise("ms", 5, seen)]);
@@ -127,8 +123,8 @@ describe.each<[string, SetUp]>([
     expect(await first.state.hits.get("nobody")).toBe(0);
   });
 
-  test("all values of a kind are listed, however many they are", async () => {
-    const [first, second] = await setUp();
+  test("all values of a kind are listed, however many they are", async (context) => {
+    const [first, second] = await setUp(context);
     const keys = Array.from(Array(1100).keys(), (at) => `gpu${at + 1000}`);
     await Promise.all(keys.map(async (key, at) => first.setValue(key, at)));
     await first.setValue("cpu0", 5, { seenBy: "all" });
@@ -141,8 +137,8 @@ describe.each<[string, SetUp]>([
     expect(await second.state.tags.list()).toEqual([]);
   });
 
-  test("a watch yields all values, then changes, until its signal aborts", async () => {
-    const [first, second] = await setUp();
+  test("a watch yields all values, then changes, until its signal aborts", async (context) => {
+    const [first, second] = await setUp(context);
     await first.setValue("gpu0", 1, { seenBy: "all" });
     const over = new AbortController();
     const told: unknown[] = [];
@@ -157,17 +153,8 @@ describe.each<[string, SetUp]>([
     expect(told).toEqual([{ key: "gpu0", value: 1 }, { key: "gpu1", value: 2 }, { key: "gpu0" }]);
   });
 
-  test("a value ends after its time, and is then reported like a deleted one", async () => {
-    const [first, second] = await setUp();
-    await first.setValue("gpu0", 1, { seenBy: "all", ttlMs: 1000 });
-    const told: unknown[] = [];
-    for await (const change of second.values()) if (told.push(change) === 2) break;
-    expect(told).toEqual([{ key: "gpu0", value: 1 }, { key: "gpu0" }]);
-    expect(await second.getValue("gpu0")).toBeUndefined();
-  });
-
-  test("bad input is refused with a clear error and changes nothing", async () => {
-    const [first] = await setUp();
+  test("bad input is refused with a clear error and changes nothing", async (context) => {
+    const [first] = await setUp(context);
     expect(await rejectionOf(first.setValue("k", Number.NaN))).toMatchObject({ code: "BAD_VALUE" });
     expect(await rejectionOf(first.setValue(5 as never, 1))).toMatchObject({ code: "BAD_OPTION" });
     expect(await rejectionOf(first.setValue("x".repeat(600), 1))).toMatchObject({ code: "BAD_VALUE" });
@@ -186,16 +173,28 @@ describe.each<[string, SetUp]>([
     expect(await late).toMatchObject({ code: "TIMEOUT", outcome: "notDone" });
   });
 
-  test("calls after close reject with CLOSED", async () => {
-    const [first] = await setUp();
+  test("calls after close reject with CLOSED", async (context) => {
+    const [first] = await setUp(context);
     await Promise.all([first.close(), first.close()]);
     expect(await rejectionOf(first.setValue("k", 1))).toMatchObject({ code: "CLOSED", outcome: "notDone" });
   });
 });
 
+// Apart from the tests above, whose work would use up the value's time.
+describe("a value ends after its time, and is then reported like a deleted one", () => {
+  test.concurrent.for(setUps)("%s", async ([, setUp], context) => {
+    const [first, second] = await setUp(context);
+    await first.setValue("gpu0", 1, { seenBy: "all", ttlMs: 1000 });
+    const told: unknown[] = [];
+    for await (const change of second.values()) if (told.push(change) === 2) break;
+    expect(told).toEqual([{ key: "gpu0", value: 1 }, { key: "gpu0" }]);
+    expect(await second.getValue("gpu0")).toBeUndefined();
+  });
+});
+
 describe("a value that ends with its agent", () => {
-  test("is gone once that has left; all others stay", async () => {
-    const { hosts } = await agents();
+  test("is gone once that has left; all others stay", async (context) => {
+    const { hosts } = await agents(context);
     const [first, second] = await met([handleOf(hosts[0]!), handleOf(hosts[1]!)]);
     await second.setValue("kept", 1, { seenBy: "all" });
     await second.setValue("gpu0", 1, { seenBy: "all", endsWithAgent: true });
@@ -210,21 +209,21 @@ describe("a value that ends with its agent", () => {
 });
 
 describe("a client of a fleet", () => {
-  test("skips agents that are gone", async () => {
-    const { hosts, addresses } = await agents();
+  test("skips agents that are gone", async (context) => {
+    const { hosts, addresses } = await agents(context);
     await hosts[0]!.close();
     const client = await connect({ agents: addresses });
-    closers.push(async () => client.close());
+    context.onTestFinished(async () => client.close());
     const fleet = handleOf(client);
     await fleet.setValue("k", 1);
     expect(await fleet.getValue("k")).toBe(1);
   });
 
-  test("continues a watch at another agent while its reader is busy, and misses nothing", async () => {
-    const { hosts, addresses } = await agents();
+  test("continues a watch at another agent while its reader is busy, and misses nothing", async (context) => {
+    const { hosts, addresses } = await agents(context);
     await met([handleOf(hosts[0]!), handleOf(hosts[1]!)]);
     const client = await connect({ agents: addresses });
-    closers.push(async () => client.close());
+    context.onTestFinished(async () => client.close());
     const fleet = handleOf(client);
     await fleet.setValue("old", 1, { seenBy: "all" });
     await fleet.setValue("kept", 1, { seenBy: "all" });
@@ -243,8 +242,8 @@ describe("a client of a fleet", () => {
 });
 
 describe("a fleet within one process", () => {
-  test("an agent that is closed leaves, and the others continue", async () => {
-    const [first, second] = await inProcess();
+  test("an agent that is closed leaves, and the others continue", async (context) => {
+    const [first, second] = await inProcess(context);
     await second.close();
     await until(first, ({ members }) => members.some(({ id, status }) => id === "b" && status === "left"));
     const version = await first.setValue("k", 1, { seenBy: "all" });

@@ -149,28 +149,29 @@ test("few changed files are open at once, so that the agent has descriptors left
   expect(openMax).toBeLessThanOrEqual(32);
 });
 
-test.skipIf(process.platform === "win32")(
-  "a slow git runs once, and its filter gets the whole file",
-  async () => {
+test
+  .skipIf(process.platform === "win32")
+  .concurrent("a slow git runs once, and its filter gets the whole file", async (context) => {
     const { tree, go, sizes } = slowRepository("slow");
     expect([await tree.changes(), await tree.changes()]).toEqual([undefined, undefined]);
     writeFileSync(go, "");
-    await expect.poll(() => readFileSync(sizes, "utf8")).toMatch(/^run\s+1000000\n/);
-    await expect.poll(async () => tree.changes()).toBeDefined();
-  },
-);
+    await context.expect.poll(() => readFileSync(sizes, "utf8")).toMatch(/^run\s+1000000\n/);
+    await context.expect.poll(async () => tree.changes()).toBeDefined();
+  });
 
-test.skipIf(process.platform === "win32")("runs of a git that hangs do not pile up", async () => {
-  const { tree, go, sizes } = slowRepository("hanging");
-  const ask = async (other: string) => cleanAmong(["large", other], Date.now(), tree.root);
-  const runs = () => readFileSync(sizes, "utf8").match(/run/g)?.length;
-  await Promise.all(["a", "b", "c", "d"].map(ask));
-  await expect.poll(runs).toBe(4);
-  expect(await ask("e")).toEqual([]);
-  expect(runs()).toBe(4);
-  writeFileSync(go, "");
-  await expect.poll(async () => ask("e")).toEqual(["e"]);
-});
+test
+  .skipIf(process.platform === "win32")
+  .concurrent("runs of a git that hangs do not pile up", async (context) => {
+    const { tree, go, sizes } = slowRepository("hanging");
+    const ask = async (other: string) => cleanAmong(["large", other], Date.now(), tree.root);
+    const runs = () => readFileSync(sizes, "utf8").match(/run/g)?.length;
+    await Promise.all(["a", "b", "c", "d"].map(ask));
+    await context.expect.poll(runs).toBe(4);
+    expect(await ask("e")).toEqual([]);
+    expect(runs()).toBe(4);
+    writeFileSync(go, "");
+    await context.expect.poll(async () => ask("e")).toEqual(["e"]);
+  });
 
 test("a process that stands still beyond git's time limit does not take changed files for clean", async () => {
   writeFileSync(join(cwd, "changed"), "1");
