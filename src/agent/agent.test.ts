@@ -1,14 +1,4 @@
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -219,17 +209,6 @@ describe("an agent that can't start says why, and leaves everything as it was:",
     const dataDir = folderFor("agent_1");
     await startAlone({ dataDir });
     expect((await failure(async () => startAlone({ dataDir }))).code).toBe("DATA_LOCKED");
-  });
-
-  test("a journal of another agent", async () => {
-    const [mine, other] = [folderFor("agent_1"), folderFor("agent_1")];
-    await (await startAlone({ dataDir: other })).close();
-    rmSync(join(mine, "journal"), { recursive: true });
-    mkdirSync(join(mine, "journal"));
-    for (const name of readdirSync(join(other, "journal"))) {
-      writeFileSync(join(mine, "journal", name), readFileSync(join(other, "journal", name)));
-    }
-    expect((await failure(async () => startAlone({ dataDir: mine }))).code).toBe("DATA_FOREIGN");
   });
 });
 

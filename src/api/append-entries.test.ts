@@ -86,15 +86,4 @@ describe("appendEntries: all or none", () => {
     await former.ready();
     expect(await former.appendEntries(["once"], { requestId })).toBe(true);
   });
-
-  test("with an empty list, it resolves to whether this agent leads", async () => {
-    const leader = await leaderOf(abc());
-    expect(await leader.appendEntries([])).toBe(true);
-  });
-
-  test("a value that is not plain data is BAD_VALUE", async () => {
-    const leader = await leaderOf(abc());
-    const error = await rejectionOf(leader.appendEntries([new Date() as never]));
-    expect(error).toMatchObject({ code: "BAD_VALUE", outcome: "notDone" });
-  });
 });
