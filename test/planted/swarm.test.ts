@@ -35,7 +35,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["the last client in line gets the lease first", ["lineIsKept"], 6],
   ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"], 2],
   ["promises leave before they are on disk", ["provenSteps"], 2],
-  ["a restart begins with the first request number again", ["oneWord", "noCrash"], 7],
+  ["a restart begins with the first request number again", ["oneWord", "noCrash"], 2],
   ["a read is answered as soon as it is ordered", ["linearizable"], 2],
   ["the view change timeout never grows", ["convergence"], 23],
   ["one member alone has the others change the view", ["viewIsKept"], 26],
@@ -53,10 +53,13 @@ describe("planted bugs", () => {
       const program = await swarmProgram(mutant);
       const options = { workers: 1, mechanism: mutant?.mechanism };
       let found = await playSeeds(program, { ...options, first: seed, seedsMax: 1 });
-      if (!checks.includes(found?.invariant ?? "")) {
-        found = await playSeeds(program, { ...options, first: 1, seedsMax });
-        if (found !== undefined) process.stdout.write(`${name}: its seed is now ${found.seed}\n`);
+      // Another check may see the bug at an earlier seed.
+      for (let first = 1; first <= seedsMax && !checks.includes(found?.invariant ?? "");) {
+        found = await playSeeds(program, { ...options, first, seedsMax: seedsMax - first + 1 });
+        first = (found?.seed ?? seedsMax) + 1;
       }
+      if (found !== undefined && found.seed !== seed)
+        process.stdout.write(`${name}: its seed is now ${found.seed}\n`);
       expect(checks, `${found?.detail}`).toContain(found?.invariant);
     },
     timeoutMs,
