@@ -206,8 +206,9 @@ test("a request whose headers never end gets 408", async () => {
   const client = new Client(agent, health.slice(0, -2));
   const trickle = setInterval(() => client.socket.write("x: y\r\n"), 100);
   onTestFinished(() => clearInterval(trickle));
-  await until(() => emit.mock.contexts.length > 0, "the server has the connection");
-  const server = emit.mock.contexts[0] as Server;
+  const accepted = (): number => emit.mock.calls.findIndex(([event]: unknown[]) => event === "connection");
+  await until(() => accepted() >= 0, "the server has the connection");
+  const server = emit.mock.contexts[accepted()] as Server;
   expect(server.headersTimeout).toBe(limits.handshakeMsMax);
   // Node measures this time with a clock that we can't fake.
   server.headersTimeout = 500;
