@@ -269,3 +269,18 @@ test("closing waits for an earlier close, so that the server does not exit befor
 test("a signal that came while the server was loading ends it", async () => {
   expect(await Promise.race([hostGone(AbortSignal.abort()), Promise.resolve("serves on")])).toBeUndefined();
 });
+
+test("a call that is under way when the host leaves opens no new session, which would keep what it takes", async () => {
+  const host = new AbortController();
+  const runner = new ToolRunner({ kind: "agent", idleMs: 1, waitMs: 1 } as unknown as McpOptions);
+  const session = { isOver: false, takeLost: () => [], close: async () => {}, awaitRenewals: async () => {} };
+  const leave = async (): Promise<void> => {
+    host.abort();
+    await runner.close();
+  };
+  using open = vi.spyOn(ToolSession, "open");
+  open.mockResolvedValue(session as unknown as ToolSession);
+  open.mockResolvedValueOnce({ ...session, isOver: true, awaitRenewals: leave } as unknown as ToolSession);
+  await runner.call({ run: async () => "taken" } as unknown as Tool, {}, host.signal);
+  expect(open).toHaveBeenCalledTimes(1);
+});

@@ -127,7 +127,7 @@ export class ToolRunner {
     const { tree, waitMs } = this.#options;
     this.#runningCount += 1;
     try {
-      const session = await this.#open();
+      const session = await this.#open(cancelled);
       this.#lost.push(...session.takeLost());
       const text = await tool.run(input, { session, tree, runs: this.#runs, waitMs, cancelled });
       return { text, isError: false };
@@ -164,7 +164,7 @@ export class ToolRunner {
     return this.#runningCount === 0 && performance.now() - this.#activeAtMs >= this.#options.idleMs;
   }
 
-  async #open(): Promise<ToolSession> {
+  async #open(cancelled: AbortSignal): Promise<ToolSession> {
     const { open, kind } = this.#options;
     // Codex sends the session id with each call; Claude Code sets it in the environment.
     const inClaude = kind === "claude" ? process.env["CLAUDE_CODE_SESSION_ID"] : undefined;
@@ -178,7 +178,9 @@ export class ToolRunner {
     await session.awaitRenewals();
     if (!session.isOver) return (this.#opened = session);
     if (this.#session === opening) await this.close();
-    return this.#open();
+    // The host may be gone, and then nothing would close a new session.
+    cancelled.throwIfAborted();
+    return this.#open(cancelled);
   }
 }
 
