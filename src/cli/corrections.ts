@@ -3,7 +3,7 @@ import { type Command, CommanderError } from "commander";
 
 import { nearest } from "../core/nearest.ts";
 import { usageFailure } from "./failure.ts";
-import { unknownSubcommand } from "./options.ts";
+import { defaultCommands, unknownSubcommand } from "./options.ts";
 
 /** Commands of other programs, and their equivalents here. */
 const foreignCommands: Readonly<Record<string, string>> = {
@@ -49,7 +49,7 @@ export function corrected(error: unknown, program: Command, argv: readonly strin
   let command = program;
   for (const name of argv) command = command.commands.find((one) => namesOf(one).includes(name)) ?? command;
   const help = command.createHelp();
-  const flags = [command, program]
+  const flags = [command, defaultCommands.get(command) ?? command, program]
     .flatMap((one) => help.visibleOptions(one))
     .flatMap(({ long }) => long ?? []);
   // As in `quorate lock deploy ls -la`.

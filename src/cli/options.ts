@@ -92,12 +92,16 @@ export function newCommand(name: string, summary: string, examples: readonly str
   return command;
 }
 
+/** The subcommand that runs if none is given. Commander keeps that private. */
+export const defaultCommands: WeakMap<Command, Command> = new WeakMap();
+
 /** Adds subcommands. The first runs if none is given; an unknown word is reported as an unknown command, not as an excess argument. */
 export function withCommands(
   command: Command,
   [first, ...others]: readonly [Command, ...Command[]],
 ): Command {
   command.addCommand(first, { isDefault: true });
+  defaultCommands.set(command, first);
   for (const other of others) command.addCommand(other);
   return command.hook("preSubcommand", (given: Command) => {
     const [word = ""] = given.args;

@@ -175,6 +175,7 @@ describe("a wrong command line", () => {
   test.each([
     ["a mistyped command", ["stauts"], "Unknown command 'stauts'.", "Did you mean status?"],
     ["a mistyped option", ["put", "k", "v", "--jsno"], "Unknown option '--jsno'.", "Did you mean --json?"],
+    ["one of the default subcommand", ["members", "--flet"], "'--flet'", "Did you mean --fleet?"],
     [
       "a mistyped subcommand",
       ["queue", "enqeue", "m", "x"],
