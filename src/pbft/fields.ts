@@ -60,7 +60,8 @@ function byPlace<T extends { readonly place: number }>(layout: Layout<T>): Layou
   return checked(list(layout, limits.votersMax), (signed) => {
     let last = -1;
     for (const { place } of signed) {
-      if (place <= last || place >= limits.votersMax) throw new MalformedError("signers are out of order");
+      if (place >= limits.votersMax) throw new MalformedError("a signer's place is too high");
+      if (place <= last) throw new MalformedError("signers are out of order");
       last = place;
     }
   });
