@@ -101,11 +101,9 @@ describe("one agent", () => {
   });
 
   test("reports its id, its address and its peers", async () => {
-    const agent = await startAlone({ peers: [{ id: "agent_2", address: "127.0.0.1:7999" }] });
-    expect(agent.agents).toEqual([
-      { id: "agent_1", address: agent.address },
-      { id: "agent_2", address: "127.0.0.1:7999" },
-    ]);
+    const peer = { id: "agent_2", address: `127.0.0.1:${await freePort()}` };
+    const agent = await startAlone({ peers: [peer] });
+    expect(agent.agents).toEqual([{ id: "agent_1", address: agent.address }, peer]);
     expect(agent.groups).toEqual(["main"]);
     expect(agent.publicKey.byteLength).toBe(32);
     expect(agent.cluster.byteLength).toBe(16);

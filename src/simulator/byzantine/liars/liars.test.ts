@@ -28,7 +28,7 @@ it("forges snapshots whose index fits their entries, also in a log that starts f
   const entries = [Uint8Array.of(1), Uint8Array.of(2)];
   const snapshot = { index: logIndex(1002), digest: stateOf(entries), byteLength: 2, anchor: emptyBytes };
   const { forgeSnapshot } = group.liars.get(group.names[0]!)!;
-  const forged = Array.from({ length: 50 }, () => forgeSnapshot!({ snapshot, entries }));
+  const forged = Array.from({ length: 50 }, () => forgeSnapshot!({ snapshot, entries }, group.names[1]!));
   const shapes = forged.map((each) => `${each.entries.length} up to ${each.snapshot.index}`);
   expect(new Set(shapes)).toEqual(new Set(["2 up to 1002", "1 up to 1001"]));
 });
