@@ -5,6 +5,7 @@ import { exchangeMs } from "../../gossip/timings.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
 import { failureWithStory, type ToldFailure } from "../tracing/failure-report.ts";
 import { Violation } from "../violation.ts";
+import { ageing, ageingForgetMs, ageingNote } from "./ageing.ts";
 import { SimulatedFleet, type FleetAgent } from "./fleet.ts";
 import { disagreements, MemberWatch } from "./member-watch.ts";
 import { ValueWatch } from "./value-watch.ts";
@@ -58,6 +59,7 @@ export function* playingFleet(choices: FleetChoices): Steps<FleetResult> {
   try {
     yield* stormy.storm();
     yield* stormy.calm();
+    if (stormy.ages) yield* stormy.age();
   } catch (error) {
     failure = failureWithStory(error, stormy.disagreements(), stormy.story);
   }
@@ -70,6 +72,7 @@ class StormyFleet {
   readonly fleet: SimulatedFleet;
   readonly story: string[] = [];
   readonly values: ValueWatch = new ValueWatch();
+  readonly ages: boolean;
   readonly #seed: number;
   readonly #random: Prng;
   readonly #steps: number;
@@ -86,7 +89,10 @@ class StormyFleet {
   constructor({ seed, agents, steps, trace }: FleetChoices) {
     const random = new Prng(seed);
     const count = agents ?? random.pick([2, 3, 5, 5, 8, 13, 20, 33, 60]);
-    const timings = gossipProfiles[random.pick(["local", "lan"] as const)];
+    const profile = gossipProfiles[random.pick(["local", "lan"] as const)];
+    // Hours of a large fleet take too long, and a storm of many steps could outlast `ageingForgetMs`.
+    this.ages = count <= 5 && steps === undefined && seed % 4 === 0;
+    const timings = this.ages ? { ...profile, forgetMs: ageingForgetMs } : profile;
     this.#seed = seed;
     this.#random = random;
     this.#steps = steps ?? random.between(1, 30);
@@ -170,6 +176,19 @@ class StormyFleet {
     const [open] = this.disagreements();
     if (open !== undefined)
       throw new Violation("convergence", `the agents agreed, but no longer do: ${open}`);
+  }
+
+  *age(): Steps<void> {
+    const random = this.#random;
+    const rate = random.pick([0, 0.01, 0.1]);
+    this.note(ageingNote);
+    this.#isSettled = false;
+    yield* ageing(this.fleet, (agents) => {
+      if (!random.chance(rate)) return false;
+      if (random.chance(0.5)) this.restart(random.pick(agents));
+      else stall(this, random.pick(agents), random);
+      return true;
+    });
   }
 
   *#runUntilAgreed(calmSinceMs: number): Steps<void> {

@@ -1,5 +1,6 @@
 /** Goal: what the page shows is what happened, and a click changes nothing before its moment. Method: the page's own stories, in Node. */
 import { describe, expect, test } from "vitest";
+import { playFleet } from "../fleet/fleet-storm.ts";
 
 import type { StoryMechanism } from "../scenarios/parser.ts";
 import { Screening } from "./screening.ts";
@@ -91,6 +92,14 @@ test("an unknown lie is refused by its name", () => {
 test("a failure says so if a story has more liars than PBFT tolerates", () => {
   const { end } = played("title: x\nlet a1 lie", "pbft", Infinity);
   expect(end?.["detail"]).toMatch("lets 1 of 3 members lie, but PBFT tolerates 0");
+});
+
+test("the film of a fleet leaves out its last hours, but has their result", () => {
+  const { hash, counts } = playFleet({ seed: 4, agents: 2 });
+  const screening = new Screening({ seed: 4, agents: 2, mechanism: "gossip" });
+  expect(counts.simulatedSeconds).toBeGreaterThan(7200);
+  expect(screening.time).toBeLessThan(600e6);
+  expect(screening.end).toMatchObject({ hash });
 });
 
 test.each(["pbft", "gossip"] as const)("the loss of messages ends with a story for %s", (mechanism) => {

@@ -2,6 +2,7 @@
 import { playByzantine } from "../byzantine/play.ts";
 import { type LieName, lieNames } from "../byzantine/liars/lies.ts";
 import { drawOptions } from "../draw-options.ts";
+import { ageingNote } from "../fleet/ageing.ts";
 import { playFleet } from "../fleet/fleet-storm.ts";
 import { worldOf } from "../option-differences.ts";
 import type { SimulationChoices } from "../options.ts";
@@ -9,6 +10,7 @@ import { parseScenario, type StoryMechanism } from "../scenarios/parser.ts";
 import type { RunPlan } from "../shrinking.ts";
 import { Simulation } from "../simulation.ts";
 import type { TraceLine } from "../tracing/trace-words.ts";
+import type { TraceSink } from "../tracing/trace.ts";
 import { Film } from "./film.ts";
 import { type Play, playStory } from "./play-story.ts";
 
@@ -26,6 +28,17 @@ export interface Screenplay extends Pick<SimulationChoices, "agents" | "seconds"
 }
 
 const forever = "wait 1000h";
+
+/** Keeps only the result of a fleet's last hours. Otherwise its faults would take a hundredth of the timeline. */
+function withoutAgeing(sink: TraceSink): TraceSink {
+  let time: number | undefined;
+  return (text) => {
+    const line = JSON.parse(text) as TraceLine;
+    if (time === undefined) sink(text);
+    else if (line.name === "end") sink(JSON.stringify({ ...line, time }));
+    if (line["what"] === ageingNote) ({ time } = line);
+  };
+}
 
 export class Screening {
   readonly film: Film = new Film();
@@ -67,7 +80,7 @@ export class Screening {
         throw new Error("The plan in this link has no run that this version can replay.", { cause });
       }
     } else if (scenario !== undefined) this.#play = playStory(scenario, seed, mechanism, trace);
-    else if (mechanism === "gossip") playFleet({ seed, agents, trace });
+    else if (mechanism === "gossip") playFleet({ seed, agents, trace: withoutAgeing(trace) });
     else if (mechanism === "pbft") playByzantine(seed, { trace, members: agents, liars, lies });
     else this.#play = new Simulation(drawOptions(seed, { ...screenplay, mechanism }), { trace });
   }

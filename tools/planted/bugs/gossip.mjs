@@ -65,7 +65,6 @@ export const gossipBugs = [
     file: "src/gossip/membership.ts",
     text: "compareIncarnations(claim, tombstone) <= 0",
     becomes: "compareIncarnations(claim, tombstone) < 0",
-    unseen: "a storm is over before anybody is forgotten",
     test: "src/gossip/membership.test.ts",
     title: "pitfall 57: G5: brings back a forgotten member only with a newer incarnation",
   },

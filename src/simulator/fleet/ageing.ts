@@ -1,0 +1,59 @@
+/** Lets hours pass in a fleet that has agreed, so that its agents clean up their ledgers and forget those that are gone (G5, G8). */
+import { canonicalJson, type Json, type Steps } from "../../core/index.ts";
+import { lastKind, partsOf } from "../../gossip/kinds.ts";
+import { Violation } from "../violation.ts";
+import type { FleetAgent, SimulatedFleet } from "./fleet.ts";
+import { disagreements } from "./member-watch.ts";
+
+export const ageingNote = "hours pass";
+/** Instead of a day. As in production, it is longer than the hour after which a replaced write is withdrawn. */
+export const ageingForgetMs = 4_000_000;
+/** A withdrawal is forgotten after twice that time. */
+const ageingMs = 2 * ageingForgetMs + 400_000;
+const stepMs = 10_000;
+/** After a restart or a hang, an agent has this long to get all values back and to copy its earlier ledger. */
+const recoveryMs = 200_000;
+
+/** `disturb` may restart or stall one of the agents that it gets, and returns whether it did. */
+export function* ageing(
+  fleet: SimulatedFleet,
+  disturb: (agents: readonly FleetAgent[]) => boolean,
+): Steps<void> {
+  const present = fleet.agents.filter(({ isPresent }) => isPresent);
+  const [seed, ...others] = present;
+  // The values that only absent agents wrote end with them.
+  const isKept = (key: string): boolean =>
+    present.some(({ core }) => core.values.own?.get(key)?.content !== undefined);
+  const kept = [...seed!.core.values.keys()].filter(isKept).map((key) => [key, valueAt(seed!, key)] as const);
+  for (const endMs = fleet.nowMs + ageingMs; fleet.nowMs < endMs;) {
+    yield* fleet.running(fleet.nowMs + (others.length > 0 && disturb(others) ? recoveryMs : stepMs));
+    for (const [key, value] of kept) {
+      const wrong = present.find((agent) => valueAt(agent, key) !== value);
+      if (wrong !== undefined)
+        throw new Violation(
+          "valuesAgree",
+          `${key} was ${value}, but ${wrong.id} now reads ${valueAt(wrong, key)}`,
+        );
+    }
+  }
+  const [open] = [...disagreements(fleet), ...present.flatMap((agent) => remains(agent, fleet))];
+  if (open !== undefined) throw new Violation("convergence", `after hours, ${open}`);
+}
+
+/** Of a last write only the value counts, because a deletion is forgotten in the end. */
+function valueAt({ core: { values } }: FleetAgent, key: string): string {
+  const value = partsOf(key)?.kind === lastKind.name ? values.read(lastKind, key).value : values.stateOf(key);
+  return canonicalJson((value ?? null) as Json);
+}
+
+/** What the agent should have forgotten. */
+function remains({ id, core }: FleetAgent, { agents }: SimulatedFleet): readonly string[] {
+  return agents.flatMap((other) => {
+    if (!other.isPresent && core.membership.roster.get(other.id) !== undefined)
+      return [`${id} still knows ${other.id}`];
+    const ledgersMax = other.isPresent ? 1 : 0;
+    return core.values.ledgers.of(other.id).length > ledgersMax
+      ? [`${id} keeps an old ledger of ${other.id}`]
+      : [];
+  });
+}
