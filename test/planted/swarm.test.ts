@@ -40,7 +40,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["the view change timeout never grows", ["convergence"], 23],
   ["one member alone has the others change the view", ["viewIsKept"], 26],
   ["the new-view message is not repeated for members that missed it", ["convergence"], 2],
-  ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 1],
+  ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 4],
   ["what is known already is told again", ["newsEnd"], 1],
 ];
 

@@ -85,7 +85,7 @@ function isolate(group: ByzantineGroup, member: Member, prng: Prng): void {
   for (const other of group.names) if (other !== member.id) group.cut(member.id, other, isCut);
 }
 
-/** A member notices that links are broken, as when their sockets close. Otherwise they are just silent. */
+/** Members notice that links are broken, as when their sockets close. Otherwise they are just silent. */
 function noticeCuts(group: ByzantineGroup): void {
   for (const member of group.members)
     for (const other of group.names)
@@ -238,15 +238,13 @@ export function storm(group: ByzantineGroup, steps: number): void {
 }
 
 /**
- * Stops as many members for good as the group tolerates, all liars among them. Each correct member that remains is then needed, and
+ * Stops as many members for good as the group tolerates, liars first. Each correct member that remains is then needed, and
  * no liar helps with what only it has seen.
  */
 export function loseTolerated(group: ByzantineGroup): void {
   const { faulty } = byzantineQuorum(group.names.length);
-  const lost = [...group.liars.keys(), ...group.prng.shuffled(group.correct).map(({ id }) => id)].slice(
-    0,
-    faulty,
-  );
+  const correct = group.prng.shuffled(group.correct).map(({ id }) => id);
+  const lost = [...group.liars.keys(), ...correct].slice(0, faulty);
   for (const member of group.members.filter(({ id }) => lost.includes(id))) {
     group.note(`${member.id} is lost for good`);
     member.crash();

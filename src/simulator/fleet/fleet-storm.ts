@@ -5,6 +5,7 @@ import { exchangeMs } from "../../gossip/timings.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
 import { failureWithStory, type ToldFailure } from "../tracing/failure-report.ts";
 import { Violation } from "../violation.ts";
+import { streamOf } from "../world/streams.ts";
 import { ageing, ageingForgetMs, ageingNote } from "./ageing.ts";
 import { SimulatedFleet, type FleetAgent } from "./fleet.ts";
 import { disagreements, MemberWatch } from "./member-watch.ts";
@@ -136,6 +137,8 @@ class StormyFleet {
     const { fleet } = this;
     const random = this.#random;
     yield* fleet.running(random.pick([0, 1000, 10_000]));
+    if (streamOf(this.#seed, "features").chance(0.25))
+      yield* writeInTwoLives(this, random.pick(fleet.agents), random);
     for (let step = 0; step < this.#steps; step++) {
       yield* random.pick(faults)(this, random.pick(fleet.agents), random) ?? [];
       yield* fleet.running(fleet.nowMs + random.pick([0, 10, 300, 1000, 3000, 10_000]));
@@ -270,6 +273,14 @@ const write: Fault = (stormy, agent, random) => {
     stormy.note(stormy.values.change(stormy.fleet, agent, random));
   }
 };
+
+/** The new life writes before the ledger of the old one has come back. */
+function* writeInTwoLives(stormy: StormyFleet, agent: FleetAgent, random: Prng): Steps<void> {
+  write(stormy, agent, random);
+  yield* stormy.fleet.running(stormy.fleet.nowMs + 1000);
+  stormy.restart(agent);
+  write(stormy, agent, random);
+}
 
 const faults: readonly Fault[] = [
   crashOrStart,

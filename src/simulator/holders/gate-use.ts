@@ -105,6 +105,8 @@ function* resolve(
     return;
   }
   const doer = actions.doer(gate);
+  // A late answer that an earlier run did nothing must not open the gate (S23).
+  if (doer !== undefined && token > 1) yield* ask(process, gate, "resolve", { token: token - 1 });
   yield* process.pause(answerShare);
   yield* ask<ResolveAnswer>(
     process,

@@ -74,6 +74,7 @@ function loseDisks(group: ByzantineGroup, id: AgentId): void {
   );
   const again = (): void => {
     group.events.after(group.prng.between(10_000, 2_000_000), () => {
+      if (member.isLost) return;
       group.note(`${id} forgets everything`);
       member.loseDisk();
       member.start();
