@@ -1,7 +1,7 @@
 /** etcd's URLs, timeouts and messages. Calls are mocked here: `test/integration` has a real etcd. */
-import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
+import { spyOnSleep } from "../../test/support/spy-on-sleep.ts";
 import { Finder } from "./finder.ts";
 import { GrpcClient, ProtobufMessage } from "./grpc.ts";
 import { openEngine } from "./url.ts";
@@ -70,12 +70,7 @@ test.each(["junk", "null", "{}"])("the value %s is refused as a head, and as a p
 
 test("a client waits for a silent database only as long as it was told to, but at least a second", async () => {
   vi.spyOn(GrpcClient.prototype, "call").mockReturnValue(new Promise(() => {}));
-  const sleep = vi.spyOn(timers, "setTimeout").mockImplementation(async () => timers.setImmediate());
-  syncBuiltinESMExports();
-  onTestFinished(() => {
-    sleep.mockRestore();
-    syncBuiltinESMExports();
-  });
+  const sleep = spyOnSleep().mockImplementation(async () => timers.setImmediate());
   for (const waitMs of [3000, 1])
     await expect(Finder.open(`etcd://${members}`, waitMs)).rejects.toThrow("does not answer");
   expect(sleep.mock.calls.map(([ms]) => ms)).toEqual([3000, 1000]);

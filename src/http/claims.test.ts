@@ -1,8 +1,7 @@
 /** Goal: no client is told that it holds what it has lost. Method: a running agent, and an operator who evicts its holders. */
 import { request } from "node:http";
-import { syncBuiltinESMExports } from "node:module";
-import timers from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { spyOnSleep } from "../../test/support/spy-on-sleep.ts";
 
 import { until } from "../../test/support/runtime.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
@@ -45,12 +44,7 @@ async function heard(url: string, body: unknown, count: number): Promise<readonl
 function holdRenewal(): () => void {
   let renew!: () => void;
   const due = new Promise<void>((resolve) => (renew = resolve));
-  const sleep = vi.spyOn(timers, "setTimeout").mockReturnValueOnce(due);
-  syncBuiltinESMExports();
-  onTestFinished(() => {
-    sleep.mockRestore();
-    syncBuiltinESMExports();
-  });
+  spyOnSleep().mockReturnValueOnce(due);
   return renew;
 }
 

@@ -9,10 +9,6 @@ import type { Member } from "./member.ts";
 import { playGroup } from "./play.ts";
 
 class Group extends ByzantineGroup {
-  isolate({ id }: Member): void {
-    for (const other of this.names) if (other !== id) this.cut(id, other);
-  }
-
   /** The member stays silent, also after the faults end. */
   lose(member: Member): void {
     this.liars.set(member.id, {});
@@ -74,7 +70,7 @@ describe("a member that restarts", () => {
     const failure = failureOf(
       { checkpointSequences: 2, snapshotLogBytes: 300 },
       (group, [m1, m2, m3, m4]) => {
-        group.isolate(m4);
+        group.isolate(m4.id);
         for (const { id } of [m2, m3]) group.deaf.set(id, new Set(["snapshot"]));
         group.decide(1);
         // Writes the view again, so that the journal can drop all before the first batch.
@@ -94,7 +90,7 @@ describe("a member that restarts", () => {
     const failure = failureOf(manySnapshots, (group, [m1, , , m4]) => {
       // Only the liar gets a quorum for the checkpoints.
       group.liars.set(m1.id, { lie: (message) => (message.kind.startsWith("checkpoint") ? [] : [message]) });
-      group.isolate(m4);
+      group.isolate(m4.id);
       group.decide(2);
       group.cut(m1.id, m4.id, false);
       while (m4.core?.base === undefined) group.run(10);
@@ -110,7 +106,7 @@ describe("a member that restarts", () => {
     const failure = failureOf(manySnapshots, (group, [m1, m2, , m4]) => {
       group.deaf.set(m2.id, new Set(["snapshot"]));
       group.decide(1);
-      for (const member of [m1, m4]) group.isolate(member);
+      for (const member of [m1, m4]) group.isolate(member.id);
       group.deaf.clear();
       group.restart(m2);
       expect(m2.core?.offered).toBe(m2.applied);

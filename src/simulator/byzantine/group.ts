@@ -247,6 +247,11 @@ export class ByzantineGroup {
     this.setCut(other, one, isCut);
   }
 
+  /** Cuts or restores all links of a member. */
+  isolate(id: AgentId, isCut = true): void {
+    for (const other of this.names) if (other !== id) this.cut(id, other, isCut);
+  }
+
   #of(id: AgentId): Member | undefined {
     return this.members.find((member) => member.id === id);
   }

@@ -82,7 +82,7 @@ function cut(group: ByzantineGroup, member: Member, prng: Prng): void {
 function isolate(group: ByzantineGroup, member: Member, prng: Prng): void {
   const isCut = prng.chance(0.5);
   group.note(`${member.id} and all others: ${isCut ? "cut" : "linked"}`);
-  for (const other of group.names) if (other !== member.id) group.cut(member.id, other, isCut);
+  group.isolate(member.id, isCut);
 }
 
 /** Members notice that links are broken, as when their sockets close. Otherwise they are just silent. */
@@ -97,13 +97,13 @@ function leaveBehind(group: ByzantineGroup, member: Member, prng: Prng): void {
   const others = group.members.filter(({ id }) => id !== member.id);
   if (others.length === 0) return;
   group.note(`${member.id} falls behind`);
-  for (const { id } of others) group.cut(member.id, id);
+  group.isolate(member.id);
   for (let left = prng.between(2, 12); left > 0; left--) {
     group.propose(prng.pick(others));
     group.run(10 * group.options.delayMicros);
   }
   if (prng.chance(0.5)) crashAtRecord(group, member, prng);
-  for (const { id } of others) group.cut(member.id, id, false);
+  group.isolate(member.id, false);
 }
 
 function slowLink(group: ByzantineGroup, member: Member, prng: Prng): void {
@@ -166,7 +166,7 @@ function informOnlyOne(group: ByzantineGroup, _member: Member, prng: Prng): void
   });
   later(group, at + prng.pick([100_000, 500_000, 5_000_000]), () => {
     group.note("all are back");
-    for (const id of informed) for (const other of group.names) if (other !== id) group.cut(id, other, false);
+    for (const id of informed) group.isolate(id, false);
     resignAll(group);
   });
 }
@@ -188,7 +188,7 @@ function cutOff(group: ByzantineGroup, id: AgentId): void {
   group.note(`${id} is gone`);
   group.cuts.clear();
   group.trace?.write("heal", undefined);
-  for (const other of group.names) if (other !== id) group.cut(id, other);
+  group.isolate(id);
   for (let at = 0; at < group.names.length; at++) {
     later(group, at * resigningMicros, () => resignAll(group));
   }

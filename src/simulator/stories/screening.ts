@@ -30,13 +30,12 @@ export interface Screenplay extends Pick<SimulationChoices, "agents" | "seconds"
 const forever = "wait 1000h";
 
 /** Keeps only the result of a fleet's last hours. Otherwise its faults would take a hundredth of the timeline. */
-function withoutAgeing(sink: TraceSink): TraceSink {
-  let time: number | undefined;
+function withoutAgeing(film: Film, sink: TraceSink): TraceSink {
   return (text) => {
+    const last = film.lines.at(-1);
+    if (last?.["what"] !== ageingNote) return sink(text);
     const line = JSON.parse(text) as TraceLine;
-    if (time === undefined) sink(text);
-    else if (line.name === "end") sink(JSON.stringify({ ...line, time }));
-    if (line["what"] === ageingNote) ({ time } = line);
+    if (line.name === "end") sink(JSON.stringify({ ...line, time: last.time }));
   };
 }
 
@@ -80,7 +79,7 @@ export class Screening {
         throw new Error("The plan in this link has no run that this version can replay.", { cause });
       }
     } else if (scenario !== undefined) this.#play = playStory(scenario, seed, mechanism, trace);
-    else if (mechanism === "gossip") playFleet({ seed, agents, trace: withoutAgeing(trace) });
+    else if (mechanism === "gossip") playFleet({ seed, agents, trace: withoutAgeing(this.film, trace) });
     else if (mechanism === "pbft") playByzantine(seed, { trace, members: agents, liars, lies });
     else this.#play = new Simulation(drawOptions(seed, { ...screenplay, mechanism }), { trace });
   }

@@ -58,8 +58,8 @@ export function makeLiar(
     forgeSnapshot: (taken, to) => {
       const forged = forgedSnapshot(taken, tools.prng);
       // A second offer has the forgery's hash, which no other member has signed.
-      const proof = offered && { ...offered, digest: cheapHash(forged.entries) };
-      if (proof !== undefined && forged.collides) tools.send(to, { kind: "snapshotNews", proof });
+      if (offered !== undefined && forged.collides)
+        tools.send(to, { kind: "snapshotNews", proof: { ...offered, digest: cheapHash(forged.entries) } });
       return forged;
     },
   });
