@@ -19,6 +19,7 @@ import timers from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../test/support/child.ts";
 import { failure, pretendPlatform, temporaryFolder, until } from "../../test/support/runtime.ts";
+import { spyOnSleep } from "../../test/support/spy-on-sleep.ts";
 import { createDataFolder, DataFolder } from "./data-folder.ts";
 import { FolderLock, LockHolder, lockHolder } from "./folder-lock.ts";
 import {
@@ -184,14 +185,9 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
       clearInterval(rewriting);
     }
     let waitedMs = 0;
-    const pause = vi.spyOn(timers, "setTimeout").mockImplementation(async (ms = 0) => {
+    spyOnSleep().mockImplementation(async (ms = 0) => {
       waitedMs += ms;
       return timers.setImmediate();
-    });
-    syncBuiltinESMExports();
-    onTestFinished(() => {
-      pause.mockRestore();
-      syncBuiltinESMExports();
     });
     (await FolderLock.acquire(path)).release();
     expect(waitedMs).toBeGreaterThanOrEqual(10_000);
