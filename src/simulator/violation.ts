@@ -19,6 +19,8 @@ export const invariants = {
   electionQuorum: "A leader was elected by a quorum of the members in force (Ongaro's thesis, section 4.3).",
   oneChange: "At most one configuration is uncommitted (Ongaro, raft-dev, 2015).",
   votersAreReady: "Most voters of a new configuration have caught up when it starts (thesis, section 4.2.1).",
+  safeRejoin:
+    "An agent that rejoins sends only in terms after its removal, and campaigns only with a log that has it (R95, R97).",
   snapshotMembers: "A snapshot has the configuration of the last entry that it covers (Raft, section 7).",
   promiseDurability: "A vote or an acknowledgement is sent only once its record is on disk.",
   journalDurability: "After a crash, all records that were reported durable are there, unchanged.",

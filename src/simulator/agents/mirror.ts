@@ -4,6 +4,7 @@
  */
 import { entryIndex, entryLength, entryPayload, entryTerm, isMembersEntry } from "../../core/entry.ts";
 import { present } from "../../core/assert.ts";
+import type { AgentId } from "../../core/ids.ts";
 import type { Members } from "../../core/members.ts";
 import { decodeMembers } from "../../log/fields.ts";
 import type { BaseRecord, HardState, LogEnd, LogRecord } from "../../log/messages.ts";
@@ -158,6 +159,12 @@ export class Mirror {
   oldestVotableLog(term: number): LastEntry {
     const own = this.pushed.endBefore(term);
     return this.removedAt !== undefined && isBehind(own, this.removedAt) ? this.removedAt : own;
+  }
+
+  /** Whether the agent has begun anew, and has only caught up to a configuration in which its old self votes. */
+  votesBeforeRemoval(name: AgentId): boolean {
+    const { last, configuration } = this.pushed;
+    return last < (this.removedAt?.index ?? 0) && configuration.members.voters.includes(name);
   }
 
   push(record: LogRecord, number: number, checksum: number): void {

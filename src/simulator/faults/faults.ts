@@ -107,9 +107,13 @@ export class Faults {
   stateChanged(agent: SimulatedAgent): void {
     const { badMoments } = this.#stage.options;
     const prng = this.#momentPrng;
-    if (badMoments === 0 || this.#schedule.isOver || !prng.chance(badMoments)) return;
+    if (badMoments === 0 || this.#schedule.isOver) return;
+    const isRunning = (): boolean => agent.condition === "running";
+    // Without a leader it would campaign, if it took that old configuration for the current one (R97).
+    if (agent.mirror.votesBeforeRemoval(agent.name) && prng.chance(0.5))
+      this.#schedule.atMoment(0, isRunning, () => this.links.isolate(agent));
+    if (!prng.chance(badMoments)) return;
     for (let left = prng.pick(faultsPerMoment); left > 0; left--) {
-      const isRunning = (): boolean => agent.condition === "running";
       this.#schedule.atMoment(prng.pick(momentMicros), isRunning, () => {
         this.counts.badMoments += 1;
         this.#schedule.prng.pick(this.#momentFaults)(agent);

@@ -5,8 +5,9 @@ import type { SimulatedMessage } from "../tracing/message-facts.ts";
 import { MessageWatch } from "./message-watch.ts";
 
 const clock = { now: 0, monotonic: () => clock.now as Micros, wall: () => clock.now as Micros };
-const mirror = { oldestVotableLog: () => ({ index: 7, term: 2 }) };
-const watchOf = (): MessageWatch => new MessageWatch({ name: agentId("a"), clock, mirror }, 1000);
+const end = { index: logIndex(7), term: term(2) };
+const watchOf = (removedAt?: typeof end): MessageWatch =>
+  new MessageWatch({ name: agentId("a"), clock, mirror: { oldestVotableLog: () => end, removedAt } }, 1000);
 const beat = (inTerm: number) =>
   ({ kind: "heartbeat", term: term(inTerm), commit: logIndex(0), round: 1 }) as const;
 const support: SimulatedMessage = { kind: "preVoteAnswer", term: term(4), granted: true };
@@ -57,4 +58,13 @@ it("an agent rejects pre-votes for a log older than its own", () => {
   expect(() => preVote(9, 1)).toThrow("ends with 9 of term 1");
   preVote(7, 2);
   preVote(1, 3);
+});
+
+it("an agent that rejoins sends only in later terms, and campaigns only with its removal in its log", () => {
+  const watch = watchOf(end);
+  expect(() => watch.sent(support, 2)).toThrow("sends preVoteAnswer in term 2");
+  watch.sent(support, 3);
+  const request = { kind: "preVoteRequest", term: term(4), lastTerm: term(2) } as const;
+  expect(() => watch.sent({ ...request, lastIndex: logIndex(6) }, 3)).toThrow("sends preVoteRequest");
+  watch.sent({ ...request, lastIndex: logIndex(7) }, 3);
 });

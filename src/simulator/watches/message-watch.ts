@@ -9,7 +9,7 @@ import { Violation } from "../violation.ts";
 interface WatchedAgent {
   readonly name: AgentId;
   readonly clock: Clock;
-  readonly mirror: Pick<Mirror, "oldestVotableLog">;
+  readonly mirror: Pick<Mirror, "oldestVotableLog" | "removedAt">;
 }
 
 export class MessageWatch {
@@ -53,6 +53,7 @@ export class MessageWatch {
 
   /** Before a core in `term` sends a message. */
   sent(message: SimulatedMessage, term: number): void {
+    this.#checkRejoined(message, term);
     const isFree =
       (message.kind === "preVoteAnswer" && message.granted) ||
       (message.kind === "ballotAnswer" && message.isFree);
@@ -65,6 +66,20 @@ export class MessageWatch {
     throw new Violation(
       "leaderIsBacked",
       `${name} grants a pre-vote ${silentMicros} µs after it has heard the leader of term ${term}`,
+    );
+  }
+
+  #checkRejoined(message: SimulatedMessage, term: number): void {
+    const { name, mirror } = this.#agent;
+    const { removedAt } = mirror;
+    if (removedAt === undefined) return;
+    const asksEarly =
+      message.kind === "preVoteRequest" &&
+      isBehind({ index: message.lastIndex, term: message.lastTerm }, removedAt);
+    if (term > removedAt.term && !asksEarly) return;
+    throw new Violation(
+      "safeRejoin",
+      `${name}, removed by entry ${removedAt.index} of term ${removedAt.term}, sends ${message.kind} in term ${term}`,
     );
   }
 
