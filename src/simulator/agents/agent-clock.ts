@@ -10,6 +10,7 @@ const wallOrigin = 1_767_225_600_000_000;
 
 export class AgentClock implements Clock {
   readonly #events: EventQueue;
+  readonly #process: { readonly busyUntil: number };
   /** Microseconds of this clock per simulated microsecond. */
   readonly #rate: number;
   /** Reading at time 0: the monotonic clock counts from the machine's boot, not from the start of the process. */
@@ -28,7 +29,9 @@ export class AgentClock implements Clock {
   constructor(
     events: EventQueue,
     options: { readonly rate: number; readonly origin: number; readonly wallOffset: number },
+    process: { readonly busyUntil: number } = { busyUntil: 0 },
   ) {
+    this.#process = process;
     this.#events = events;
     this.#rate = options.rate;
     this.#origin = options.origin;
@@ -62,16 +65,26 @@ export class AgentClock implements Clock {
     return Math.max(1, due - this.#events.now);
   }
 
+  /** How far the clock has moved since the current turn began, at most. */
+  get turnMicros(): number {
+    return Math.ceil((this.#now - this.#events.now) * this.#rate);
+  }
+
+  /** A turn is one event, so after a slow step the agent is ahead of the simulation. */
+  get #now(): number {
+    return Math.max(this.#events.now, this.#process.busyUntil);
+  }
+
   /** How long both clocks have run, in simulated microseconds. */
   get #running(): number {
-    const { now } = this.#events;
+    const now = this.#now;
     const { from, until } = this.#lastStall;
     return now - this.#stalledMicros - (Math.min(now, until) - from);
   }
 
   /** Stalls both clocks for `micros`, or until the end of the current stall if that is later. Returns the added time. */
   stall(micros: number): number {
-    const { now } = this.#events;
+    const now = this.#now;
     const { from, until } = this.#lastStall;
     this.#stalledMicros += Math.min(now, until) - from;
     const ends = Math.max(until, now + micros);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { AgentClock } from "./agent-clock.ts";
 import { SimulatedProcess } from "./agent-process.ts";
 import { EventQueue } from "../world/event-queue.ts";
 
@@ -22,7 +23,7 @@ function begun() {
 describe("an agent's process", () => {
   it("delays sends and inputs until the end of a long turn", () => {
     const { events, process, told, tell, settle } = begun();
-    process.stall(1000);
+    process.stall(1000, "turn");
     process.turn(0, () => {
       tell("begins")();
       process.output(tell("an answer leaves"));
@@ -45,9 +46,25 @@ describe("an agent's process", () => {
     expect(told.at(-1)).toBe("the next one leaves at 1000");
   });
 
+  it("moves its clock by each slow step, and resumes only after the last one", () => {
+    const { events, process, told, tell, settle } = begun();
+    const clock = new AgentClock(events, { rate: 1, origin: 0, wallOffset: 0 }, process);
+    process.stall(12_000, "steps");
+    process.turn(0, () => {
+      for (let step = 0; step < 4; step++) {
+        process.output(tell(`sent ${clock.monotonic()}, leaves`));
+        process.step();
+      }
+    });
+    events.after(100, () => process.resume());
+    settle();
+    const late = [6000, 12_000, 12_000].map((micros) => `sent ${micros}, leaves at 12000`);
+    expect([told, clock.monotonic()]).toEqual([["sent 0, leaves at 0", ...late], 12_000]);
+  });
+
   it("sends nothing from a long turn during which it ends", () => {
     const { events, process, told, tell, settle } = begun();
-    process.stall(1000);
+    process.stall(1000, "turn");
     process.turn(0, () => process.output(tell("an answer leaves")));
     events.step();
     events.after(500, () => {

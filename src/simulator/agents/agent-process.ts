@@ -2,6 +2,10 @@
 import type { EventQueue, Scheduled } from "../world/event-queue.ts";
 
 export type ProcessCondition = "running" | "paused" | "down";
+export type Stalled = "turn" | "steps";
+
+/** Longer than a slice of the driver. Two such steps make a turn long. */
+const slowStepMicros = 6000;
 
 export class SimulatedProcess {
   readonly #events: EventQueue;
@@ -15,7 +19,12 @@ export class SimulatedProcess {
   readonly #heldDisk: (() => void)[] = [];
   /** Length of the next turn. */
   #stallMicros = 0;
-  #inLongTurn = false;
+  /** Time that the next steps of the state machine take together. */
+  #slowMicros = 0;
+  /** Length of the current turn so far; undefined between turns. */
+  #turnMicros: number | undefined;
+  /** When the last slow step ends, in simulated time. */
+  busyUntil = 0;
 
   constructor(events: EventQueue) {
     this.#events = events;
@@ -32,7 +41,7 @@ export class SimulatedProcess {
 
   /** Whether a long turn is running, so that messages wait until its end. */
   get inLongTurn(): boolean {
-    return this.#inLongTurn;
+    return (this.#turnMicros ?? 0) > 0;
   }
 
   start(): void {
@@ -44,6 +53,7 @@ export class SimulatedProcess {
     this.#life += 1;
     this.#held = [];
     this.#stallMicros = 0;
+    this.#slowMicros = 0;
   }
 
   pause(): void {
@@ -51,7 +61,9 @@ export class SimulatedProcess {
     this.#pauses += 1;
   }
 
+  /** A slow step can't be cut short, because the agent's clock already shows its end. */
   resume(): void {
+    if (this.#events.now < this.busyUntil) return this.#resumeAfter(this.busyUntil - this.#events.now);
     this.#condition = "running";
     for (const task of this.#held.splice(0)) this.#events.after(0, task);
     this.releaseDisk();
@@ -61,9 +73,18 @@ export class SimulatedProcess {
     for (const task of this.#heldDisk.splice(0)) this.#events.after(0, task);
   }
 
-  /** Makes the next turn take at least this long: its messages leave at the end, and inputs wait. */
-  stall(micros: number): void {
-    this.#stallMicros = Math.max(this.#stallMicros, micros);
+  /** Makes the next turn, or the next steps together, take at least this long. Messages leave at the end of a turn, and inputs wait. */
+  stall(micros: number, what: Stalled): void {
+    if (what === "turn") this.#stallMicros = Math.max(this.#stallMicros, micros);
+    else this.#slowMicros = Math.max(this.#slowMicros, micros);
+  }
+
+  /** The state machine has applied an entry or answered a query. Only such steps move the clock within a turn. */
+  step(): void {
+    if (this.#slowMicros <= 0 || this.#turnMicros === undefined) return;
+    this.#slowMicros -= slowStepMicros;
+    this.#turnMicros += slowStepMicros;
+    this.busyUntil = Math.max(this.busyUntil, this.#events.now + this.#turnMicros);
   }
 
   /** Runs `task` for an input from outside; a paused process runs it later, a stopped one never. */
@@ -83,26 +104,28 @@ export class SimulatedProcess {
   }
 
   /** Schedules `task` as a turn. */
-  turn(delayMicros: number, task: () => void): void {
-    this.later(delayMicros, () => this.#takeTurn(task));
+  turn(delayMicros: number, task: () => void): Scheduled {
+    return this.later(delayMicros, () => this.#takeTurn(task));
   }
 
   #takeTurn(task: () => void): void {
-    const micros = this.#stallMicros;
-    if (micros === 0) {
-      task();
-      return;
-    }
     const life = this.#life;
+    this.#turnMicros = this.#stallMicros;
     this.#stallMicros = 0;
-    this.#inLongTurn = true;
     task();
-    this.#inLongTurn = false;
+    const micros = this.#turnMicros;
+    this.#turnMicros = undefined;
+    if (micros === 0) return;
     if (life !== this.#life) {
       this.#held = [];
       return;
     }
     this.pause();
+    this.#resumeAfter(micros);
+  }
+
+  #resumeAfter(micros: number): void {
+    const life = this.#life;
     const pause = this.#pauses;
     this.#events.after(micros, () => {
       if (life === this.#life && this.#condition === "paused" && pause === this.#pauses) this.resume();
@@ -111,7 +134,7 @@ export class SimulatedProcess {
 
   /** Sends a message: at once, or at the end of a long turn. */
   output(send: () => void): void {
-    if (this.#inLongTurn) this.#held.push(this.#ofThisLife(send));
+    if (this.inLongTurn) this.#held.push(this.#ofThisLife(send));
     else send();
   }
 

@@ -29,7 +29,7 @@ import { snapshotOfFile } from "../../journal/snapshot-format.ts";
 import type { LogEnd, LogMessage, LogPromise, LogProtocol } from "../../log/messages.ts";
 import type { LogOptions } from "../../log/options.ts";
 import { AgentClock } from "./agent-clock.ts";
-import { SimulatedProcess, type ProcessCondition } from "./agent-process.ts";
+import { SimulatedProcess, type ProcessCondition, type Stalled } from "./agent-process.ts";
 import { contradictions, earlierVersion, watchedState } from "./agent-state.ts";
 import type { SimulatedCore } from "./parts.ts";
 import type { SimulatedClient } from "../clients/client.ts";
@@ -107,11 +107,12 @@ export class SimulatedAgent {
     this.#prng = stage.prng.fork();
     this.#process = new SimulatedProcess(stage.events);
     const drift = stage.options.clockDriftMillionths / 1_000_000;
-    this.clock = new AgentClock(stage.events, {
+    const clock = {
       rate: 1 + (this.#prng.unit() * 2 - 1) * drift,
       origin: this.#prng.between(0, 1_000_000_000),
       wallOffset: this.#prng.between(-1_000_000, 1_000_000),
-    });
+    };
+    this.clock = new AgentClock(stage.events, clock, this.#process);
     this.disk = this.#newDisk(this.#prng.fork());
     this.version = index < stage.options.earlierAgents ? earlierVersion(index) : wireVersionMax;
     this.snapshots = this.#newDisk(this.#prng.fork());
@@ -252,9 +253,9 @@ export class SimulatedAgent {
     this.#process.resume();
   }
 
-  /** Makes the next turn take this long: its messages leave at the end, and inputs wait. */
-  stall(micros: number): void {
-    this.#process.stall(micros);
+  /** Makes the next turn, or the next steps of the state machine, take this long. */
+  stall(micros: number, what: Stalled = "turn"): void {
+    this.#process.stall(micros, what);
   }
 
   /** Damages the journal or a snapshot, within the limits of `fault-atlas.ts`. `now`: the next read shows the damage. */
@@ -356,6 +357,7 @@ export class SimulatedAgent {
             "linearizable",
             `${this.name} answers a read from its state at ${this.applied}, though ${committed} was committed before the read`,
           );
+        if (answer.kind === "reply") this.#process.step();
         this.#process.output(() => done(answer));
       });
     });
@@ -370,7 +372,7 @@ export class SimulatedAgent {
 
   #at(instant: Micros, task: () => void): () => void {
     let cancelled = false;
-    const event = this.#process.later(this.clock.delayUntil(instant), () => {
+    const event = this.#process.turn(this.clock.delayUntil(instant), () => {
       if (!cancelled) task();
     });
     return () => {
@@ -456,7 +458,7 @@ export class SimulatedAgent {
     });
     return watchRecords(journal, this.#stage.group, {
       pushed: (record, number, checksum) => {
-        if (record.kind === "entries") timeWatch.written(this.name, record.run, this.clock.monotonic());
+        if (record.kind === "entries") timeWatch.written(this.name, record.run, this.clock);
         checker.recordPushed(this.index, record, number, checksum);
       },
       recovered: (records, checksums, next) => checker.recovered(this.index, records, checksums, next),
@@ -552,6 +554,7 @@ export class SimulatedAgent {
   #observer(): GroupObserver {
     return {
       applied: (bytes, offset, answer) => {
+        this.#process.step();
         const kind = entryKind(bytes, offset);
         if (kind !== "command" && kind !== "openSession") return;
         const session = entrySession(bytes, offset);

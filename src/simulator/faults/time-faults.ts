@@ -34,9 +34,10 @@ export class TimeFaults {
 
   stallLoop(agent: SimulatedAgent): void {
     const micros = this.#micros(lastsOr(this.#stage.options.loopStalls, 0.2));
+    const what = this.#stage.faultSchedule.prng.pick(["turn", "steps"] as const);
     this.#stage.faultSchedule.counts.loopStalls += 1;
-    this.#stage.trace?.write("loopStall", agent.name, { micros });
-    agent.stall(micros);
+    this.#stage.trace?.write("loopStall", agent.name, { micros, what });
+    agent.stall(micros, what);
   }
 
   /** Stalls both clocks. Afterwards the monotonic clock continues from there or catches up at once. */

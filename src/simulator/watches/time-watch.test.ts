@@ -23,7 +23,10 @@ function runOf(kind: EntryKind, index: number, inTerm: number, time: number): Ru
 function play(entries: readonly Written[]): void {
   const watch = new TimeWatch();
   for (const [kind, index, inTerm, time, agent, clock] of entries)
-    watch.written(agentId(agent), runOf(kind, index, inTerm, time), clock as Micros);
+    watch.written(agentId(agent), runOf(kind, index, inTerm, time), {
+      monotonic: () => clock as Micros,
+      turnMicros: 0,
+    });
 }
 
 describe("logged time", () => {
