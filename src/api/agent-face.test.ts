@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
@@ -271,9 +273,13 @@ describe("what is refused", () => {
   });
 
   test("CANNOT_CONNECT if no agent answers, and nothing stays open", async () => {
-    const error = await rejectionOf(connect({ agents: ["127.0.0.1:1"], timeoutMs: 300 }));
+    // Its disposal waits until the client has closed every connection.
+    await using silent = createServer((socket) => socket.on("error", () => {}).resume());
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    const agents = [`127.0.0.1:${(silent.address() as AddressInfo).port}`];
+    const error = await rejectionOf(connect({ agents, timeoutMs: 300 }));
     expect(error).toMatchObject({ code: "CANNOT_CONNECT" });
-    const aborted = await rejectionOf(connect({ agents: ["127.0.0.1:1"], signal: AbortSignal.abort() }));
+    const aborted = await rejectionOf(connect({ agents, signal: AbortSignal.abort() }));
     expect(aborted).toMatchObject({ code: "ABORTED", outcome: "notDone" });
     expect(await rejectionOf(connect({ agents: [] }))).toMatchObject({ code: "BAD_OPTION" });
   });

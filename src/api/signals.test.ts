@@ -2,7 +2,8 @@
  * Goal: any number of calls can share one abort signal. We add only one listener, since Node warns of a leak if there
  * are more than ten.
  */
-import { getEventListeners } from "node:events";
+import { getEventListeners, once } from "node:events";
+import { createServer, type AddressInfo } from "node:net";
 import { describe, expect, test } from "vitest";
 import { connect } from "./agent-face.ts";
 import { map } from "../faces/state-kinds.ts";
@@ -60,7 +61,10 @@ describe("a signal that many calls share", () => {
 
   test("may also be used by `connect`", async () => {
     const { controller, signal, listeners } = world();
-    const clients = each(() => connect({ agents: ["127.0.0.1:9"], signal }).catch((error: unknown) => error));
+    await using silent = createServer((socket) => socket.on("error", () => {}).resume());
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    const agents = [`127.0.0.1:${(silent.address() as AddressInfo).port}`];
+    const clients = each(() => connect({ agents, signal }).catch((error: unknown) => error));
     expect(listeners()).toBe(1);
     controller.abort();
     for (const error of await Promise.all(clients)) expect(error).toMatchObject({ code: "ABORTED" });
