@@ -10,6 +10,11 @@ import { notDone } from "../../core/errors.ts";
 import { Finder } from "../../database/finder.ts";
 import { run } from "../program.ts";
 
+async function backUpTo(file: string): Promise<BackupReport> {
+  writeFileSync(file, "");
+  return {} as BackupReport;
+}
+
 test("a backup dated in the future neither holds up the next ones nor pushes them out", async () => {
   const folder = temporaryFolder();
   const future = "main-2999-01-01T00-00-00.000Z.snapshot";
@@ -18,10 +23,6 @@ test("a backup dated in the future neither holds up the next ones nor pushes the
   const quiet = { write: () => {} };
   const context = new CommandContext({ out: quiet, err: quiet, environment: {} }, interrupts.signal);
   let [rounds, taken] = [0, 0];
-  const backUpTo = async (file: string): Promise<BackupReport> => {
-    writeFileSync(file, "");
-    return {} as BackupReport;
-  };
   const find = async (): Promise<Source> => {
     if (++rounds === 3) interrupts.abort();
     return { name: "main", backUpTo };
@@ -29,6 +30,18 @@ test("a backup dated in the future neither holds up the next ones nor pushes the
   await backUpInto(folder, { everyMs: 1, keep: 2 }, context, find, () => void taken++);
   expect(taken).toBe(3);
   expect(readdirSync(folder).toSorted()).toEqual([expect.any(String), expect.any(String), future]);
+});
+
+test("the next backup does not wait for a clock that is set back meanwhile", async () => {
+  onTestFinished(() => void vi.useRealTimers());
+  vi.setSystemTime("2999-01-01");
+  const interrupts = new AbortController();
+  const context = { interrupts: interrupts.signal } as CommandContext;
+  const find = async (): Promise<Source> => ({ name: "main", backUpTo });
+  const tell = vi.fn<() => void>(() => interrupts.abort());
+  tell.mockImplementationOnce(() => queueMicrotask(() => vi.setSystemTime("2026-01-01")));
+  await backUpInto(temporaryFolder(), { everyMs: 1, keep: 2 }, context, find, tell);
+  expect(tell).toHaveBeenCalledTimes(2);
 });
 
 test("scheduled backups wait for a database that is down at their start", async () => {

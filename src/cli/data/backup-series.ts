@@ -121,9 +121,10 @@ class Series {
   }
 }
 
-/** Waits by the wall clock, which keeps running while the machine sleeps. */
+/** Waits by the wall clock, which keeps running while the machine sleeps. Ends early if the clock is set back to before the wait. */
 async function untilClock(atMs: number, signal: AbortSignal): Promise<void> {
-  while (!signal.aborted && Date.now() < atMs) {
+  const sinceMs = Date.now();
+  while (!signal.aborted && Date.now() >= sinceMs && Date.now() < atMs) {
     // oxlint-disable-next-line no-await-in-loop -- one look after the other
     await setTimeout(Math.min(atMs - Date.now(), checkIntervalMs), undefined, { signal }).catch(() => {});
   }
