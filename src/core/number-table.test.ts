@@ -50,13 +50,17 @@ describe("a table of numbered items", () => {
 
   it("releases items that were deleted or cleared", () => {
     const table = new NumberTable<object>();
-    for (let number = 1; number <= 1000; number++) table.add(number, {});
-    for (let number = 1; number <= 1000; number += 2) table.delete(number);
+    const numbers = Array.from({ length: 1000 }, (_, at) => at + 1);
+    for (const number of numbers) table.add(number, {});
+    // For an absent number, `get` returns whatever a free place still holds.
+    expect(numbers.filter((number) => number % 2 === 1 && table.delete(number) && table.get(number))).toEqual(
+      [],
+    );
     expect(table.count).toBe(500);
     table.clear();
     expect(table.count).toBe(0);
     expect(table.toArray()).toEqual([]);
-    expect(table.get(2)).toBeUndefined();
+    expect(numbers.filter((number) => table.get(number))).toEqual([]);
   });
 
   it("rejects 0 and a number that is in use", () => {

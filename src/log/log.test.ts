@@ -151,7 +151,7 @@ describe("entries in memory", () => {
     expect(() => log.truncate(index(2))).toThrow(AssertionError);
   });
 
-  test("slots of dropped runs are freed", () => {
+  test("after thousands of trims, the newest runs are found with their byte counts, and old ones are not", () => {
     const log = new Log();
     for (let first = 1; first <= 5000; first++) {
       log.append(run(first, [1]), record(first), term(1));

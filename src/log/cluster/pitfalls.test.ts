@@ -342,6 +342,7 @@ describe("elections", () => {
     expect((leader.core.deadline - grid) % 50_000).toBe(0);
     expect(leader.core.deadline).toBeGreaterThan(cluster.now.monotonic);
     for (const sent of beats) cluster.deliver(sent);
+    expect(follower.core.deadline, "both timers start now").not.toBe(cluster.agent(3).core.deadline);
     cluster.pass(10_000);
     cluster.wake(follower);
     expect(cluster.take(is(kindOf.preVoteRequestOf))).toEqual([]);
