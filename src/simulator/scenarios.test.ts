@@ -161,8 +161,8 @@ describe("a scenario", () => {
 
   it("is the same run with the same seed, and another with another seed", () => {
     const [scenario] = scenarios as [Scenario];
-    expect(play(scenario, 5).hash).toBe(play(scenario, 5).hash);
-    expect(play(scenario, 5).hash).not.toBe(play(scenario, 6).hash);
+    const [first, again, other] = [5, 5, 6].map((seed) => play(scenario, seed).hash);
+    expect([again === first, other === first]).toEqual([true, false]);
     expect(replayCommand(5, { scenario })).toBe(`npm run sim -- --seed 5 --scenario ${scenario.name}`);
   });
 });

@@ -52,6 +52,7 @@ describe("a run", { timeout: 100_000 }, () => {
   });
 
   it("commits commands through elections and crashes", () => {
+    expect(runs.flatMap(({ failure }) => failure ?? [])).toEqual([]);
     expect(sum((one) => one.commands)).toBeGreaterThan(100);
     expect(sum((one) => one.reads)).toBeGreaterThan(10);
     expect(sum((one) => one.elections)).toBeGreaterThan(runs.length);
@@ -177,12 +178,6 @@ describe("a run", { timeout: 100_000 }, () => {
       const total = storms.reduce((all, { counts }) => all + counts[what], 0);
       expect(total, `${what} in some storm`).toBeGreaterThan(0);
     }
-  });
-
-  it("ends after stepsMax steps without checking convergence", () => {
-    const result = new Simulation(drawOptions(1), { stepsMax: 500 }).run();
-    expect(result.counts.steps).toBe(500);
-    expect(result.failure).toBeUndefined();
   });
 });
 

@@ -1,7 +1,7 @@
 /** The output and the exit codes of `quorate sim`. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { drawOptions, Simulation, worldText } from "../../simulator/index.ts";
 import { exitCodes } from "../failure.ts";
@@ -105,9 +105,9 @@ describe("quorate sim", () => {
     expect(JSON.parse(out)).toMatchObject({ seeds: 3, failures: [], interrupted: false });
   });
 
-  it("ends early with --steps", async () => {
+  it("ends early with --steps, without checking convergence", async () => {
     const { out } = await sim(["--seed", "3", "--steps", "100", "--json"]);
-    expect(JSON.parse(out)).toMatchObject({ counts: { steps: 100 } });
+    expect(JSON.parse(out)).toMatchObject({ ok: true, counts: { steps: 100 } });
   });
 
   it("runs a scenario by name, with one seed or many, and lists all scenarios", async () => {
@@ -230,8 +230,10 @@ describe("quorate sim", () => {
   });
 
   it("continues with 0 after the highest seed", async () => {
+    using ran = vi.spyOn(Simulation.prototype, "result");
     const { code } = await sim(["--first", `${Number.MAX_SAFE_INTEGER}`, "--seeds", "2", "--steps", "1"]);
     expect(code).toBe(exitCodes.ok);
+    expect(ran).toHaveLastReturnedWith(expect.objectContaining({ seed: 0 }));
   });
 
   it.each(["pbft", "gossip"])("refuses --steps for a %s scenario", async (mechanism) => {
