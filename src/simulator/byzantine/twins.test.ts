@@ -4,7 +4,8 @@ import { playTwins, twinSchedules, type TwinSchedule } from "./twins.ts";
 
 function failures(schedules: readonly TwinSchedule[]): readonly string[] {
   return schedules.flatMap((schedule) => {
-    const { failure } = playTwins(schedule);
+    const { failure, liars } = playTwins(schedule);
+    expect(liars).toEqual([`m${schedule.twin + 1}`]);
     return failure === undefined
       ? []
       : [`${JSON.stringify(schedule)}: ${failure.invariant}: ${failure.detail}`];

@@ -68,5 +68,6 @@ describe("a session", () => {
     expect(guarantees(see(1, 0), see(1, 1), see(2, 1))).toBe(0);
     expect(guarantees(see(1, 0), see(0, 1))).toBe(1);
     expect(guarantees(see(1, 0), see(0, 1), see(1, 1))).toBe(1);
+    expect(guarantees(see(1, 0), see(0, 1), see(0, 2))).toBe(2);
   });
 });

@@ -50,9 +50,9 @@ describe("a wrong history", () => {
   });
 
   it("treats a call that was still open at the first error as one of unknown outcome", () => {
-    const slow = write(1, [0, 100], 1);
+    const slow = [write(1, [0, 100], 1), read(4, [0, 100], 9)];
     const shrunk = shrinkHistory(register, [
-      slow,
+      ...slow,
       read(2, [1, 2], 1),
       read(2, [3, 4], 2),
       write(3, [5, 6], 2),

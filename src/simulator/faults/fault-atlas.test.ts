@@ -32,6 +32,7 @@ describe("the damage that a group can tolerate", () => {
     const joint = { ...membersOf([a, b]), outgoing: [a, b, c] };
     expect(isTolerable([joint], [], a)).toBe(false);
     expect(isTolerable([joint], [], c)).toBe(true);
+    expect(isTolerable([{ ...membersOf([a, b, c]), outgoing: [a, b] }], [], a)).toBe(false);
     expect(isTolerable([{ ...membersOf([a, b, c]), next: [a] }], [], a)).toBe(false);
     expect(isTolerable([membersOf([a, b, c]), membersOf([a, b])], [], a)).toBe(false);
   });

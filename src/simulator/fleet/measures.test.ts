@@ -94,7 +94,7 @@ describe("a fleet", () => {
   test("sends two messages per agent and second while nothing changes", () => {
     const fleet = new SimulatedFleet({ seed: 1, count, timings });
     fleet.run(90_000);
-    expect(fleet.sent / count / 90).toBeLessThan(2.05);
+    expect(fleet.sent / count / 90).toBeCloseTo(2, 1);
   });
 
   test.runIf(playsAllSeeds)(

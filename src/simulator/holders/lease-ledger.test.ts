@@ -103,6 +103,8 @@ describe("the ledger of a lease", () => {
     violates("lineIsKept", () => grant("ann", 7, { wantedAt: 0, inLineSince }));
     // It may have lost its place in line meanwhile.
     grant("cyd", 8, { wantedAt: 0 });
+    grant("dan", 10, { lease: "lock", wantedAt: 0, inLineSince });
+    violates("lineIsKept", () => grant("eve", 9, { lease: "lock", place: 1 }));
   });
 });
 

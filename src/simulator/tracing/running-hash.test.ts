@@ -11,7 +11,7 @@ function hashOf(values: readonly number[]): string {
 describe("the running hash", () => {
   it("differs if a number, the order or the length differs", () => {
     fc.assert(
-      fc.property(fc.array(fc.maxSafeNat(), { minLength: 1 }), fc.nat(), (values, which) => {
+      fc.property(fc.array(fc.maxSafeNat(), { minLength: 1, maxLength: 600 }), fc.nat(), (values, which) => {
         const at = which % values.length;
         const changed = values.map((value, place) => (place === at ? value + 1 : value));
         expect(hashOf(values)).toBe(hashOf(values));

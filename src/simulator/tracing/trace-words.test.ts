@@ -27,5 +27,7 @@ describe("a trace in words", () => {
     new Simulation(drawOptions(2, { profile: "storm", seconds: 4 }), { trace }).run();
     for (const line of lines) expect(traceInWords(line)).not.toMatch(/undefined|\[object/);
     expect(lines.some(isFault)).toBe(true);
+    // A line without a sentence would pass for a fault.
+    expect(lines.filter((line) => isFault(line) && ("role" in line || "message" in line))).toEqual([]);
   });
 });

@@ -41,6 +41,8 @@ it("a leader of an earlier term does not count", () => {
   watch.beforeInput(beat(2), 3);
   expect(watch.isOfPastTerm).toBe(true);
   watch.sent(support, 3);
+  for (const inTerm of [3, 2]) watch.beforeInput(beat(inTerm), 3);
+  expect(() => watch.sent(support, 3)).toThrow("the leader of term 3");
   watch.beforeInput(undefined, 3);
   expect(watch.isOfPastTerm).toBe(false);
 });
