@@ -153,6 +153,7 @@ test("renewed keys keep their host names", async () => {
   const hosts = () => new X509Certificate(readFileSync(join(folder, "a.pem"))).subjectAltName;
   await makeKeys(folder, { ...request, hostsOf: () => ["agents.example.com", "10.0.0.1", "fd00::a"] });
   const before = hosts();
+  expect(before).toContain("DNS:agents.example.com");
   await makeKeys(folder, request);
   expect(hosts()).toBe(before);
 });

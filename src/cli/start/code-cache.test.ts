@@ -53,7 +53,9 @@ test("a command that keeps running saves a second after it last loaded something
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const folder = newFolder();
-  new CodeCache(folder, "get").compile("1 + 2", "running");
+  const cache = new CodeCache(folder, "get");
+  vi.advanceTimersByTime(5000);
+  cache.compile("1 + 2", "running");
   vi.advanceTimersByTime(1000);
   expect(start(folder, "1 + 2")).toEqual([3, true]);
 });
