@@ -1,4 +1,4 @@
-/** Goal: a read does not fail just because this process has stalled. Method: connections fail in simulated time. */
+/** Goal: a read outlasts a stall of this process, and a demand for TLS. Method: connections fail in simulated time. */
 import pg from "pg";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openEngine } from "./url.ts";
@@ -22,4 +22,21 @@ test.each([
   await expect(engine.parts([[0, 0]], 1)).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
   expect(connect).toHaveBeenCalledTimes(2 * count);
   await engine.close();
+});
+
+test.each([
+  ["PgBouncer", "SSL required"],
+  ["Neon", "connection is insecure (try using `sslmode=require`)"],
+])("Postgres begins TLS when %s demands it, unless the URL forbids that", async (_, message) => {
+  const modes: unknown[] = [];
+  using _connect = vi.spyOn(pg.Pool.prototype, "connect").mockImplementation(function (this: pg.Pool) {
+    modes.push(new URL(this.options.connectionString!).searchParams.get("sslmode"));
+    throw new Error(message);
+  });
+  for (const options of ["", "?sslmode=disable"]) {
+    const engine = await openEngine(`postgres://127.0.0.1:26999/unused${options}`);
+    await expect(engine.head()).rejects.toThrow(message);
+    await engine.close();
+  }
+  expect(modes).toEqual([null, "prefer", "disable"]);
 });

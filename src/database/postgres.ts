@@ -43,7 +43,7 @@ const undefinedTable = "42P01";
 const duplicates = new Set(["23505", "42P07", "42710"]);
 /** A prepared statement is missing, or there twice: a pooler has given us another connection. */
 const ofPoolers = new Set(["26000", "42P05"]);
-/** Refusals of a connection that only their text tells apart: node-postgres gives them no code, and PgBouncer one for all its errors. */
+/** Refusals of a connection that only their text tells apart: node-postgres gives them no code, and PgBouncer one for most errors. */
 const refusedLogin =
   /SASL|SSL|certificate|authentication failed|no such (user|database)|unsupported startup parameter/;
 const answerMsMax = 5000;
@@ -381,7 +381,7 @@ function dropRefused(options: URLSearchParams, message: string): boolean {
   const mode = options.get("sslmode") ?? process.env["PGSSLMODE"];
   const mayBeginTls =
     (mode ?? "allow") === "allow" && ![...options.keys()].some((key) => key.startsWith("ssl"));
-  if (mayBeginTls && /no encryption|SSL off|SSL.* required/.test(message)) {
+  if (mayBeginTls && /no encryption|SSL off|SSL.* required|sslmode=require/.test(message)) {
     options.set("sslmode", "prefer");
     return true;
   }
