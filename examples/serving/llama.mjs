@@ -15,6 +15,7 @@ const waitingMax = 256;
  * @property {(options: object, onToken?: (token: { token: string }) => void) => Promise<Completion>} completion
  * @property {(text: string) => Promise<{ embedding: Float32Array }>} embedding
  * @property {(text: string) => Promise<{ tokens: Int32Array }>} tokenize
+ * @property {() => void} clearCache
  * @property {() => void} stopCompletion
  * @property {() => Promise<void>} release
  * @typedef {{ loadModel(options: object): Promise<Llama>, toggleNativeLog(isOn: boolean): Promise<void> }} Library
@@ -155,6 +156,8 @@ async function embed(llama, model, { body }, response) {
     if (response.destroyed) return;
     const text = textOf("input", input);
     tokens += await countTokens(llama, text);
+    // Otherwise the mean leaves out the first tokens, as far as the previous text had them too.
+    llama.clearCache();
     const vector = Float32Array.from((await llama.embedding(text)).embedding);
     const embedding =
       body["encoding_format"] === "base64" ? Buffer.from(vector.buffer).toString("base64") : [...vector];

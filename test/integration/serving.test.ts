@@ -11,13 +11,30 @@ import OpenAI from "openai";
 import { createConsensus, MemoryNetwork } from "quorate";
 import { expect, test, vi } from "vitest";
 import { forward, sendJson } from "../../examples/serving/forward.mjs";
-import { startServer, state } from "../../examples/serving/server.mjs";
+import { type ModelFile, type Options, startServer, state } from "../../examples/serving/server.mjs";
 import { ensureBuilt, root } from "../cli/harness.ts";
 import { environmentOfUser } from "../support/environment.ts";
 import { temporaryFolder } from "../support/runtime.ts";
 import { loadLlama } from "../../examples/serving/llama.mjs";
 
 const hasRuntime = process.platform === "linux" && process.arch === "x64";
+const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+
+/** A fleet of one agent with one model, and its client. */
+async function startAlone(model: ModelFile, load: Options["load"] = loadLlama) {
+  const log = createConsensus("raft", "a", [], { state, network: new MemoryNetwork() });
+  const fleet = createConsensus("gossip", "a", [], { network: new MemoryNetwork() });
+  const models = [model];
+  const server = await startServer({ id: "a", log, fleet, bytes: 1, port: 0, models, tell: () => {}, load });
+  return {
+    ...server,
+    client: new OpenAI({ baseURL: `${server.url}/v1`, apiKey: "unused", maxRetries: 0 }),
+    async [Symbol.asyncDispose]() {
+      await server.close();
+      await Promise.all([log.close(), fleet.close()]);
+    },
+  };
+}
 
 test.runIf(hasRuntime)(
   "npm run serving: real models answer, get a second replica, and outlive their agent and the quorum",
@@ -52,6 +69,20 @@ test.runIf(hasRuntime)(
     expect([status, stderr]).toEqual([1, expect.stringContaining("BAD_VALUE")]);
   },
   30_000,
+);
+
+test.runIf(hasRuntime)(
+  "the embedding of a text does not depend on the texts before it",
+  async () => {
+    const file = join(root, "examples/serving/tiny-kjv.gguf");
+    await using agent = await startAlone({ name: "x", bytes: 1, file, embeds: true });
+    const input = ["In the beginning", "In the beginning", "In the end", "In the beginning"];
+    const { data } = await agent.client.embeddings.create({ model: "x", input });
+    const [first, second, other, last] = data.map(({ embedding }) => embedding.join());
+    expect([second, last]).toEqual([first, first]);
+    expect(other).not.toBe(first);
+  },
+  60_000,
 );
 
 test("passes a request on to another server, also without a quorum", async () => {
@@ -102,7 +133,6 @@ test("a forwarded answer arrives whole or fails visibly; a misdirected or aborte
     const passing = forward(urlOf(other) + url, Buffer.from("{}"), {}, response, givingUp.signal);
     void passing.then((isPassed) => isPassed || response.end("ask another"));
   });
-  const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const textAt = async (path: string): Promise<string> => (await fetch(urlOf(gateway) + path)).text();
   await Promise.all([other, gateway].map(async (server) => once(server.listen(0, "127.0.0.1"), "listening")));
   try {
@@ -123,27 +153,15 @@ test("a forwarded answer arrives whole or fails visibly; a misdirected or aborte
 });
 
 test("a request that hangs does not keep an agent from unloading", async () => {
-  await using log = createConsensus("raft", "a", [], { state, network: new MemoryNetwork() });
-  await using fleet = createConsensus("gossip", "a", [], { network: new MemoryNetwork() });
   let [isAsked, isUnloaded] = [false, false];
-  const server = await startServer({
-    id: "a",
-    log,
-    fleet,
-    bytes: 1,
-    port: 0,
-    models: [{ name: "x", bytes: 1 }],
-    tell: () => {},
-    load: async () => ({
-      answer: async (_request, response) => {
-        isAsked = true;
-        await once(response, "close");
-      },
-      unload: async () => void (isUnloaded = true),
-    }),
-  });
-  const client = new OpenAI({ baseURL: `${server.url}/v1`, apiKey: "unused", maxRetries: 0 });
-  const asking = client.completions.create({ model: "x", prompt: "?" }).catch(String);
+  await using server = await startAlone({ name: "x", bytes: 1 }, async () => ({
+    answer: async (_request, response) => {
+      isAsked = true;
+      await once(response, "close");
+    },
+    unload: async () => void (isUnloaded = true),
+  }));
+  const asking = server.client.completions.create({ model: "x", prompt: "?" }).catch(String);
   await vi.waitUntil(() => isAsked, 30_000);
   await server.close();
   expect([isUnloaded, await asking]).toEqual([true, expect.stringContaining("Connection error")]);
