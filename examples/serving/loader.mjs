@@ -12,7 +12,7 @@ import { leaseMs } from "./placement.mjs";
  */
 
 /** While an agent unloads, it loads nothing. So requests that hang must not keep it from that for long. */
-const drainMs = 5000;
+export const drainMs = 5000;
 
 export class Loader {
   /** By model. @type {Map<string, Loaded>} */

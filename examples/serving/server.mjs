@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { motions, QuorateError } from "quorate";
 import { answer } from "./gateway.mjs";
-import { Loader } from "./loader.mjs";
+import { drainMs, Loader } from "./loader.mjs";
 import { placement, renewMs } from "./placement.mjs";
 import { Routing } from "./routing.mjs";
 import { Scaling } from "./scaling.mjs";
@@ -36,11 +36,13 @@ export async function startServer(options) {
   const parts = { ...options, call: { signal, timeoutMs: 1000 } };
   const [loader, routing, scaling] = [new Loader(parts), new Routing(parts), new Scaling(parts)];
   const all = { ...parts, loader, routing };
+  let requestCount = 0;
   // Node closes an idle connection after 5 s. On a busy machine, a client may be about to use it just then.
-  const http = createServer(
-    { keepAliveTimeout: 60_000 },
-    (request, response) => void answer(all, request, response),
-  );
+  const http = createServer({ keepAliveTimeout: 60_000 }, (request, response) => {
+    requestCount += 1;
+    response.once("close", () => (requestCount -= 1));
+    void answer(all, request, response);
+  });
   await once(http.listen(options.port, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (http.address()).port}`;
 
@@ -79,8 +81,12 @@ export async function startServer(options) {
     async close() {
       closing.abort();
       http.close();
+      const endsAtMs = performance.now() + drainMs;
       await loops;
       await loader.close();
+      // The loader waits only for its own models, not for requests that we have passed on.
+      const isDraining = () => requestCount > 0 && performance.now() < endsAtMs;
+      while (isDraining()) await sleep(10);
       http.closeAllConnections();
     },
   };

@@ -85,6 +85,18 @@ test.runIf(hasRuntime)(
   60_000,
 );
 
+test("an agent that closes finishes the requests that it has passed on", async () => {
+  await using other = createServer();
+  await once(other.listen(0, "127.0.0.1"), "listening");
+  await using agent = await startAlone({ name: "x", bytes: 0, url: urlOf(other) });
+  const asking = agent.client.completions.create({ model: "x", prompt: "?" }).catch(String);
+  const [, response] = (await once(other, "request")) as [unknown, ServerResponse];
+  // Longer than an agent without requests takes to close.
+  await Promise.race([agent.close(), sleep(1000)]);
+  sendJson(response, 200, { model: "late" });
+  expect(await asking).toEqual({ model: "late" });
+}, 60_000);
+
 test("passes a request on to another server, also without a quorum", async () => {
   const other = createServer((request, response) => sendJson(response, 200, { model: request.url }));
   await once(other.listen(0, "127.0.0.1"), "listening");
