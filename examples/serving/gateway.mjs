@@ -71,7 +71,12 @@ function modelNamed({ models }, name) {
 /** Inference changes nothing, so we may ask another agent as long as the client has heard nothing. @param {Parts} parts @param {string} model @param {import("./loader.mjs").Request} request @param {Response} response */
 async function route(parts, model, request, response) {
   const { id, routing } = parts;
-  for (const endsAtMs = performance.now() + waitMs; performance.now() < endsAtMs && !response.destroyed;) {
+  // The wait begins after the first try: a holder may work for longer than that before it fails.
+  for (
+    let endsAtMs = Infinity;
+    performance.now() < endsAtMs && !response.destroyed;
+    endsAtMs = Math.min(endsAtMs, performance.now() + waitMs)
+  ) {
     const target = routing.pick(model);
     if (target === undefined) {
       await sleep(10);

@@ -11,6 +11,7 @@ import OpenAI from "openai";
 import { createConsensus, MemoryNetwork } from "quorate";
 import { expect, test, vi } from "vitest";
 import { forward, sendJson } from "../../examples/serving/forward.mjs";
+import { answer, type Parts } from "../../examples/serving/gateway.mjs";
 import { type ModelFile, type Options, startServer, state } from "../../examples/serving/server.mjs";
 import { ensureBuilt, root } from "../cli/harness.ts";
 import { environmentOfUser } from "../support/environment.ts";
@@ -96,6 +97,23 @@ test("an agent that closes finishes the requests that it has passed on", async (
   sendJson(response, 200, { model: "late" });
   expect(await asking).toEqual({ model: "late" });
 }, 60_000);
+
+test("a request goes to a holder again even if the first one fails after a long time", async () => {
+  await using holder = createServer();
+  await once(holder.listen(0, "127.0.0.1"), "listening");
+  const routing = { pick: () => ({ id: "b", url: urlOf(holder), sent: new Set() }), avoid: () => {} };
+  const parts = { id: "a", models: [{ name: "x", bytes: 1 }], routing } as unknown as Parts;
+  await using gateway = createServer((request, response) => void answer(parts, request, response));
+  await once(gateway.listen(0, "127.0.0.1"), "listening");
+  const client = new OpenAI({ baseURL: `${urlOf(gateway)}/v1`, apiKey: "unused", maxRetries: 0 });
+  const asking = client.completions.create({ model: "x", prompt: "?" }).catch(String);
+  const [, first] = (await once(holder, "request")) as [unknown, ServerResponse];
+  const laterMs = performance.now() + 60_000;
+  using _now = vi.spyOn(performance, "now").mockReturnValue(laterMs);
+  holder.on("request", (_request, response) => sendJson(response, 200, { model: "second" }));
+  first.destroy();
+  expect(await asking).toEqual({ model: "second" });
+});
 
 test("passes a request on to another server, also without a quorum", async () => {
   const other = createServer((request, response) => sendJson(response, 200, { model: request.url }));
