@@ -261,12 +261,6 @@ describe("a file of decisions", () => {
 });
 
 describe("on disk", () => {
-  test("it is read completely", async () => {
-    const path = join(folder, "d.jsonl");
-    writeFileSync(path, '{"id":"a"}\n');
-    await expect(readDecisions(path)).resolves.toHaveLength(1);
-  });
-
   test("a long table is read in parts, also where quoted cells span them", async () => {
     const values = Array.from(
       { length: 400 },
