@@ -1,9 +1,10 @@
 /** Lets hours pass in a fleet that has agreed, so that its agents clean up their ledgers and forget those that are gone (G5, G8). */
-import { canonicalJson, type Json, type Steps } from "../../core/index.ts";
-import { lastKind, partsOf } from "../../gossip/kinds.ts";
+import type { Steps } from "../../core/index.ts";
+import { lastKind, partsOf, type LastWrite } from "../../gossip/kinds.ts";
 import { Violation } from "../violation.ts";
 import type { FleetAgent, SimulatedFleet } from "./fleet.ts";
 import { disagreements } from "./member-watch.ts";
+import { liveValue, type ReadWatch, textOf } from "./read-watch.ts";
 
 export const ageingNote = "hours pass";
 /** Instead of a day. As in production, it is longer than the hour after which a replaced write is withdrawn. */
@@ -17,6 +18,7 @@ const recoveryMs = 200_000;
 /** `disturb` may restart or stall one of the agents that it gets, and returns whether it did. */
 export function* ageing(
   fleet: SimulatedFleet,
+  reads: ReadWatch,
   disturb: (agents: readonly FleetAgent[]) => boolean,
 ): Steps<void> {
   const present = fleet.agents.filter(({ isPresent }) => isPresent);
@@ -24,26 +26,33 @@ export function* ageing(
   // The values that only absent agents wrote end with them.
   const isKept = (key: string): boolean =>
     present.some(({ core }) => core.values.own?.get(key)?.content !== undefined);
-  const kept = [...seed!.core.values.keys()].filter(isKept).map((key) => [key, valueAt(seed!, key)] as const);
+  const kept = [...seed!.core.values.keys()]
+    .filter(isKept)
+    .map((key) => [key, seed!.core.values.stateOf(key)] as const);
   for (const endMs = fleet.nowMs + ageingMs; fleet.nowMs < endMs;) {
     yield* fleet.running(fleet.nowMs + (others.length > 0 && disturb(others) ? recoveryMs : stepMs));
-    for (const [key, value] of kept) {
-      const wrong = present.find((agent) => valueAt(agent, key) !== value);
+    for (const [key, state] of kept) {
+      const value = valueIn(key, state, fleet);
+      const valueAt = ({ core }: FleetAgent): string => valueIn(key, core.values.stateOf(key), fleet);
+      const wrong = present.find((agent) => valueAt(agent) !== value);
       if (wrong !== undefined)
         throw new Violation(
           "valuesAgree",
-          `${key} was ${value}, but ${wrong.id} now reads ${valueAt(wrong, key)}`,
+          `${key} was ${value}, but ${wrong.id} now reads ${valueAt(wrong)}`,
         );
     }
   }
-  const [open] = [...disagreements(fleet), ...present.flatMap((agent) => remains(agent, fleet))];
+  const [open] = [
+    ...disagreements(fleet),
+    ...present.flatMap((agent) => [...remains(agent, fleet), ...reads.disagreements(agent, fleet)]),
+  ];
   if (open !== undefined) throw new Violation("convergence", `after hours, ${open}`);
 }
 
-/** Of a last write only the value counts, because a deletion is forgotten in the end. */
-function valueAt({ core: { values } }: FleetAgent, key: string): string {
-  const value = partsOf(key)?.kind === lastKind.name ? values.read(lastKind, key).value : values.stateOf(key);
-  return canonicalJson((value ?? null) as Json);
+/** Of a last write only the value counts, because a deletion or an ended write is forgotten in the end. */
+function valueIn(key: string, state: unknown, fleet: SimulatedFleet): string {
+  const isWrite = partsOf(key)?.kind === lastKind.name && state !== undefined;
+  return textOf(isWrite ? liveValue(state as LastWrite, fleet) : state);
 }
 
 /** What the agent should have forgotten. */

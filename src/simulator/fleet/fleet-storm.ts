@@ -9,6 +9,7 @@ import { streamOf } from "../world/streams.ts";
 import { ageing, ageingForgetMs, ageingNote } from "./ageing.ts";
 import { SimulatedFleet, type FleetAgent } from "./fleet.ts";
 import { disagreements, MemberWatch } from "./member-watch.ts";
+import { ReadWatch } from "./read-watch.ts";
 import { ValueWatch } from "./value-watch.ts";
 import type { TraceSink } from "../tracing/trace.ts";
 
@@ -78,9 +79,10 @@ class StormyFleet {
   readonly #random: Prng;
   readonly #steps: number;
   readonly #watch: MemberWatch;
+  readonly #reads = new ReadWatch();
   readonly #exchangeMs: number;
   readonly #hash = new RunningHash();
-  /** Agents whose clocks went back once. */
+  /** Agents that once started in an old generation. */
   readonly #behind = new Set<FleetAgent>();
   /** All agents have agreed on the members. */
   #isSettled = false;
@@ -111,6 +113,7 @@ class StormyFleet {
         this.#watch.event(agent, event, this.fleet);
         if (this.#isSettled) this.#checkNoChange(agent, event);
         this.values.event(agent, event, this.fleet);
+        this.#reads.event(agent, event, this.fleet);
       },
       onSend: (agent, message, now) => this.#watch.send(agent, message, now),
     });
@@ -186,7 +189,7 @@ class StormyFleet {
     const rate = random.pick([0, 0.01, 0.1]);
     this.note(ageingNote);
     this.#isSettled = false;
-    yield* ageing(this.fleet, (agents) => {
+    yield* ageing(this.fleet, this.#reads, (agents) => {
       if (!random.chance(rate)) return false;
       if (random.chance(0.5)) this.restart(random.pick(agents));
       else stall(this, random.pick(agents), random);
@@ -208,7 +211,10 @@ class StormyFleet {
   /** What the agents disagree about. */
   disagreements(): readonly string[] {
     const present = this.fleet.agents.filter(({ isPresent }) => isPresent);
-    return [...disagreements(this.fleet), ...this.values.disagreements(present)];
+    const found = [...disagreements(this.fleet), ...this.values.disagreements(present)];
+    return found.length > 0
+      ? found
+      : present.flatMap((agent) => [...this.#reads.disagreements(agent, this.fleet)]);
   }
 
   /** No agent comes or goes any more. Some may only now hear of one that was gone before they joined. */
@@ -245,10 +251,12 @@ class StormyFleet {
     const [first, second = first] = this.fleet.agents;
     const isBehind = this.#random.chance(0.2) && !this.#behind.has(agent);
     if (isBehind) this.#behind.add(agent);
-    this.note(`${agent.id} starts${isBehind ? ", and its clock went back" : ""}`);
+    // An old generation: its clock went back, or it starts from a copy of its disk.
+    const generation = this.#random.pick([0, agent.core.membership.card.generation]);
+    this.note(`${agent.id} starts${isBehind ? ` in the old generation ${generation}` : ""}`);
     this.#watch.recordOwnClaim(agent);
     this.#restarts += 1;
-    this.fleet.restart(agent, (agent === first ? second : first)!, isBehind ? { generation: 0 } : {});
+    this.fleet.restart(agent, (agent === first ? second : first)!, isBehind ? { generation } : {});
   }
 }
 

@@ -1,11 +1,12 @@
 /** Writes random values in a fleet with faults, and checks them: no value that an agent still has may get lost. */
-import { canonicalJson, type AgentId, type Json, type Prng } from "../../core/index.ts";
+import type { AgentId, Json, Prng } from "../../core/index.ts";
 import type { Gossip, GossipEvent } from "../../gossip/index.ts";
 import { counterKind, countOf, keyOf, partsOf, stockKinds, type Kind } from "../../gossip/kinds.ts";
 import { saidAfter, type ValueChange } from "../../gossip/operations.ts";
 import type { SeenBy } from "../../gossip/receipts.ts";
 import { Violation } from "../violation.ts";
 import type { SimulatedFleet, FleetAgent } from "./fleet.ts";
+import { textOf } from "./read-watch.ts";
 
 const keys = ["k", "l"] as const;
 
@@ -73,7 +74,7 @@ export class ValueWatch {
     const pageOf = ({ core: { values } }: FleetAgent): string =>
       [...values.keys()]
         .toSorted()
-        .map((key) => `${key} ${canonicalJson((values.stateOf(key) ?? null) as Json)}`)
+        .map((key) => `${key} ${textOf(values.stateOf(key))}`)
         .join("\n");
     const page = pageOf(first);
     const differing = others.filter((agent) => pageOf(agent) !== page);
@@ -104,11 +105,17 @@ function drawnChange(random: Prng): readonly [kind: string, change: ValueChange]
   const value = random.between(0, 3);
   return random.pick([
     ["last", { kind: "set", value }],
+    ["last", { kind: "set", value, endsWithAgent: true }],
+    [
+      "last",
+      { kind: "set", value, ttlMs: random.pick([100, 3000, 12_000]), endsWithAgent: random.chance(0.5) },
+    ],
     ["last", { kind: "delete" }],
     ["max", { kind: "raise", to: random.between(-5, 100) }],
     ["count", { kind: "add", amount: random.between(-5, 5) }],
     ["dots", { kind: "insert", value }],
     ["dots", { kind: "remove", value }],
+    ["dots", { kind: "replace", value }],
   ] as const);
 }
 
@@ -121,5 +128,5 @@ function isIn({ values }: Gossip, { key, word }: ObservedWrite): boolean {
   const kind: Kind | undefined = stockKinds.find(({ name }) => name === partsOf(key)?.kind);
   if (kind === undefined) return false;
   const state = values.read(kind, key);
-  return canonicalJson(kind.lattice.join(state, word) as Json) === canonicalJson(state as Json);
+  return textOf(kind.lattice.join(state, word)) === textOf(state);
 }
