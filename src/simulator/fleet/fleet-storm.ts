@@ -1,5 +1,5 @@
 /** Runs a gossip fleet with random faults from a seed, and waits until it agrees. */
-import { Prng, runToEnd, type Steps } from "../../core/index.ts";
+import { Prng, runToEnd, type Address, type Steps } from "../../core/index.ts";
 import { gossipProfiles, type GossipEvent } from "../../gossip/index.ts";
 import { exchangeMs } from "../../gossip/timings.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
@@ -164,7 +164,7 @@ class StormyFleet {
       const known = agent.core.membership.roster.get(first!.id)?.kind;
       return agent.isPresent && (known === undefined || known === "left");
     });
-    const seeds = strangers.map(({ core }) => core.membership.card.address);
+    const seeds = strangers.map(({ address }) => address);
     fleet.act(first!, (core, now, out) => core.join(seeds, now, out));
     const began = fleet.nowMs;
     yield* this.#runUntilAgreed(began);
@@ -253,10 +253,22 @@ class StormyFleet {
     if (isBehind) this.#behind.add(agent);
     // An old generation: its clock went back, or it starts from a copy of its disk.
     const generation = this.#random.pick([0, agent.core.membership.card.generation]);
-    this.note(`${agent.id} starts${isBehind ? ` in the old generation ${generation}` : ""}`);
+    const address = agent === first ? agent.address : this.#addressFor(agent);
+    this.note(`${agent.id} starts at ${address}${isBehind ? ` in the old generation ${generation}` : ""}`);
     this.#watch.recordOwnClaim(agent);
     this.#restarts += 1;
-    this.fleet.restart(agent, (agent === first ? second : first)!, isBehind ? { generation } : {});
+    this.fleet.restart(agent, (agent === first ? second : first)!, {
+      address,
+      ...(isBehind && { generation }),
+    });
+  }
+
+  /** Mostly its own. Or one from a small pool, as containers get it: another agent may have had it before. */
+  #addressFor(agent: FleetAgent): Address {
+    const drawn = this.#random.chance(0.3)
+      ? (`10.1.0.${this.#random.between(1, 4)}:7400` as Address)
+      : agent.address;
+    return this.fleet.agents.some(({ address }) => address === drawn) ? agent.address : drawn;
   }
 }
 

@@ -74,10 +74,23 @@ export class FleetAgent {
     this.core = core;
   }
 
+  get address(): Address {
+    return this.core.membership.card.address;
+  }
+
   /** Whether it takes part in the fleet. */
   get isPresent(): boolean {
     return this.isUp && !this.core.membership.isLeaving;
   }
+}
+
+/** It names the addresses too, because an agent may have another one by the time that it arrives. */
+interface Packet {
+  readonly from: FleetAgent;
+  readonly to: FleetAgent;
+  readonly source: Address;
+  readonly target: Address;
+  readonly message: GossipMessage;
 }
 
 /** A stream's initial retransmission timeout. */
@@ -175,14 +188,15 @@ export class SimulatedFleet {
     this.#cancelWake(agent);
   }
 
-  /** Restarts an agent, which then only knows the address of `seed`. `more` changes its card: an older generation if its clock went back, or another agent's name. */
+  /** Restarts an agent, which then only knows the address of `seed`. `more` changes its card: an old generation, another agent's name, or another address. */
   restart(
     agent: FleetAgent,
     seed: FleetAgent,
-    more: Partial<Pick<Card, "generation" | "member">> = {},
+    more: Partial<Pick<Card, "generation" | "member" | "address">> = {},
   ): void {
     const card = { ...this.#cardOf(agent.place), ...more };
-    agent.core = this.#coreOf(card, [], [seed.core.membership.card.address]);
+    this.#byAddress.set(card.address, agent);
+    agent.core = this.#coreOf(card, [], [seed.address]);
     this.trace?.write("start", agent.id);
     agent.isUp = true;
     this.#schedule(agent);
@@ -258,16 +272,17 @@ export class SimulatedFleet {
     );
   }
 
-  #deliver(from: FleetAgent, to: FleetAgent, message: GossipMessage): void {
+  #deliver(packet: Packet): void {
+    const { from, to, source, target, message } = packet;
     const { now } = this;
     const waitMicros = Math.max(to.stalledUntil, to.overloadedUntil) - now.monotonic;
     if (waitMicros > 0) {
-      this.queue.after(waitMicros, () => this.#deliver(from, to, message));
+      this.queue.after(waitMicros, () => this.#deliver(packet));
       return;
     }
-    if (!to.isUp) return;
+    if (!to.isUp || to.address !== target) return;
     this.trace?.passed("receive", from.id, to.id, message);
-    to.core.receive(from.core.membership.card.address, message, now, this.#out);
+    to.core.receive(source, message, now, this.#out);
     this.#carryOut(to);
   }
 
@@ -349,7 +364,8 @@ export class SimulatedFleet {
     if (to === undefined) return;
     this.trace?.passed("send", from.id, to.id, message);
     const copy = encoded > 0 && random.chance(encoded) ? decoded(message, isDatagram) : message;
-    const arrive = (): void => this.#deliver(from, to, copy);
+    const packet = { from, to, source: from.address, target: address, message: copy };
+    const arrive = (): void => this.#deliver(packet);
     const mayWait = this.#cuts.size + this.#held.size > 0;
     if (mayWait && this.#isHeldUp(`${from.place} ${to.place}`, arrive)) return;
     if (isDatagram && loss > 0 && random.chance(loss)) return;

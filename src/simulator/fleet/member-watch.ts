@@ -1,5 +1,5 @@
 /** Checks what agents know about each other, all the time and once the fleet is quiet. */
-import type { AgentId, Micros } from "../../core/index.ts";
+import { equalBytes, type AgentId, type Micros } from "../../core/index.ts";
 import type { Incarnation, MemberState } from "../../gossip/claims.ts";
 import type { Gossip, GossipEvent, GossipMessage, GossipTimings } from "../../gossip/index.ts";
 import type { Rumour } from "../../gossip/messages.ts";
@@ -129,7 +129,10 @@ export function disagreements({ agents }: SimulatedFleet): readonly string[] {
       const { card } = other.core.membership;
       const known = agent.core.membership.roster.get(card.member);
       const isRight = other.isPresent
-        ? known?.kind === "alive" && compareClaims(known, card) === 0
+        ? known?.kind === "alive" &&
+          compareClaims(known, card) === 0 &&
+          known.address === card.address &&
+          equalBytes(known.metadata, card.metadata)
         : known?.kind !== "alive" && known?.kind !== "suspect";
       if (isRight) continue;
       const word = known === undefined ? "nothing" : claimText(known);
