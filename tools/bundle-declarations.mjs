@@ -42,7 +42,8 @@ export async function bundledDeclarations(names) {
   });
   return output.flatMap((file) => {
     if (file.type !== "chunk") return [];
-    const text = file.code.replaceAll(/^\/\/#.*\n|^ +/gm, "");
+    // The bundler marks each part with its path in our cache, which tells users nothing.
+    const text = file.code.replaceAll(/^(?:\/\/(?:#| \.cache).*)?\n|^ +/gm, "");
     const source = input[file.name];
     return [{ path: join("dist", file.fileName), text: source ? withTypeExports(text, source) : text }];
   });
