@@ -1,7 +1,7 @@
 /** Goal: an agent's view of its peers depends only on the claims it heard. Method: given claims, in random orders. */
 import { equal } from "node:assert/strict";
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { agentId, createOutbox, Prng, type Address } from "../core/index.ts";
 import { cardOf, compareIncarnations, outranks, type Card, type Claim } from "./claims.ts";
 import { LocalHealth } from "./health.ts";
@@ -392,4 +392,22 @@ describe("an agent", () => {
     table.hear(twin(table.membership.card.incarnation));
     expect(table.conflicts.at(-1)).toBe(addressOf("elsewhere"));
   });
+});
+
+test("pitfall 55: a member is told if a peer's state has another card of its incarnation", () => {
+  const card = aCard("a");
+  const table = new Table([card]);
+  const send = vi.spyOn(table, "send");
+  const others = [
+    { ...card, address: addressOf("b") },
+    { ...card, metadata: Uint8Array.of(1) },
+  ];
+  for (const other of others) table.hear(other);
+  const cards = [{ ...card }, ...others];
+  table.membership.merge(
+    { kind: "exchange", from: aCard("c"), wantsAnswer: false, cards, doubts: [] },
+    table.now,
+    [],
+  );
+  expect(send.mock.calls).toEqual(others.map((other) => [card.address, { kind: "news", news: [other] }]));
 });

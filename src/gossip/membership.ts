@@ -114,7 +114,9 @@ export class Membership {
     const forgotten: Card[] = [];
     for (const card of cards) {
       // A shortcut: most cards are known, and agents of one process share the object.
-      if (this.roster.get(card.member) === card) continue;
+      const known = this.roster.get(card.member);
+      if (known === card) continue;
+      if (known?.kind === "alive") this.#compareCards(card, known);
       if (this.hear(card, now, changes) === "stale" && this.#tombstones.has(card.member))
         forgotten.push(card);
     }
@@ -215,7 +217,7 @@ export class Membership {
     }
     if (claim.kind === "alive") {
       const isHere = claim.address === this.card.address;
-      if (isHere && order === 0 && equalBytes(claim.metadata, this.card.metadata)) return "known";
+      if (order === 0 && saysSame(claim, this.card)) return "known";
       if (!isHere && this.#pausesRefuting(now)) return "known";
       // This life never made that claim: an earlier life did, or another agent uses the name.
       if (!isHere || order > 0) this.#noteNameConflict(claim.address, now);
@@ -286,20 +288,16 @@ export class Membership {
     const before = cardOf(known);
     this.roster.set(card);
     this.#doubted.delete(card.member);
-    if (card.address !== before.address && card.generation === before.generation) {
-      // Only this message reaches the old address, where another agent of the same name may listen: it must learn of
-      // the conflict. We send a copy, so that the check of G10 does not count it as a retransmission.
-      this.#options.sender.send(before.address, { kind: "news", news: [{ ...card }] });
-    }
+    // Only this message reaches the old address, where another agent of the same name may listen: it must learn of the conflict.
+    if (card.address !== before.address && card.generation === before.generation)
+      this.#sendCard(before.address, card);
     if (known.kind === "dead" || known.kind === "left") changes.push({ change: "joined", card });
     // A refutation takes the next generation. A restart does so only if its clock is behind.
     else if (card.generation === before.generation + 1 && card.address !== before.address)
       changes.push({ change: "restarted", card, rival: before.address });
     else if (card.generation > before.generation) changes.push({ change: "restarted", card });
     else if (known.kind === "suspect") changes.push({ change: "cleared", card });
-    else if (card.address !== before.address || !equalBytes(card.metadata, before.metadata)) {
-      changes.push({ change: "updated", card });
-    }
+    else if (!saysSame(card, before)) changes.push({ change: "updated", card });
   }
 
   #markAccused(claim: Accusation, card: Card, since: Micros, now: Micros, changes: MemberChange[]): void {
@@ -312,6 +310,19 @@ export class Membership {
     this.#doubted.set(member, { since, suspicion });
     const due = suspicion?.deadline ?? since + timings.forgetMs * 1000;
     this.#sweepBy(Math.min(due, suspicion?.reminderAt ?? never) as Micros);
+  }
+
+  /**
+   * Two lives of a member may have made different cards with one incarnation. Only the member can outrank both, so we tell it.
+   * We don't do this for rumours: if another agent has that address by now, it would pass the card on in a circle.
+   */
+  #compareCards(card: Card, known: Card): void {
+    if (compareIncarnations(card, known) === 0 && !saysSame(card, known)) this.#sendCard(known.address, card);
+  }
+
+  /** We send a copy, so that the check of G10 does not count it as a retransmission. */
+  #sendCard(to: Address, card: Card): void {
+    this.#options.sender.send(to, { kind: "news", news: [{ ...card }] });
   }
 
   /** A further accuser shortens the suspicion timeout, so the claim is worth passing on. */
@@ -393,6 +404,10 @@ export class Membership {
   #sweepBy(instant: Micros): void {
     if (instant < this.deadline) this.deadline = instant;
   }
+}
+
+function saysSame(one: Card, other: Card): boolean {
+  return one.address === other.address && equalBytes(one.metadata, other.metadata);
 }
 
 const changeNames = { suspect: "suspected", dead: "failed", left: "left" } as const;
