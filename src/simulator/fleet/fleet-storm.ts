@@ -154,6 +154,7 @@ class StormyFleet {
     this.note("all is calm");
     fleet.heal();
     Object.assign(fleet, calmNetwork);
+    for (const agent of fleet.agents) agent.clockErrorMs = 0;
     for (const agent of fleet.agents) if (agent.core.membership.isLeaving) this.crash(agent);
     const [first, ...others] = fleet.agents;
     if (!first!.isPresent) this.restart(first!);
@@ -327,6 +328,12 @@ const faults: readonly Fault[] = [
   },
   stall,
   stall,
+  // Sets its wall clock, and writes by it. The errors are odd, so that no value ends in the very instant of a check.
+  (stormy, agent, random) => {
+    agent.clockErrorMs = random.pick([-1, 1]) * random.pick([201, 5001, 3_600_001]);
+    stormy.note(`the clock of ${agent.id} is off by ${agent.clockErrorMs} ms`);
+    write(stormy, agent, random);
+  },
   // Cuts the link to another agent, or some agents off from the others, in one direction or both.
   (stormy, agent, random) => stormy.cut([agent], [random.pick(stormy.fleet.agents)], random.chance(0.5)),
   (stormy, _agent, random) => {

@@ -61,6 +61,8 @@ export class FleetAgent {
   isUp = true;
   /** Multiplies the delay of messages from and to it. */
   delayFactor = 1;
+  /** How far its wall clock is ahead. */
+  clockErrorMs = 0;
   /** The next wake-up, which may be earlier than the core's deadline. */
   wake: Scheduled | undefined;
   /** Until then it does nothing. It handles its inputs afterwards. */
@@ -151,8 +153,13 @@ export class SimulatedFleet {
   }
 
   get now(): Now {
+    return this.nowAt({ clockErrorMs: 0 });
+  }
+
+  /** What an agent's clocks show. The next call overwrites the result. */
+  nowAt({ clockErrorMs }: Pick<FleetAgent, "clockErrorMs">): Now {
     this.#now.monotonic = (start + this.queue.now) as Micros;
-    this.#now.wall = (wallStart + this.queue.now) as Micros;
+    this.#now.wall = (wallStart + this.queue.now + clockErrorMs * 1000) as Micros;
     return this.#now;
   }
 
@@ -177,7 +184,7 @@ export class SimulatedFleet {
 
   /** Calls an agent's core as the program would. */
   act<T>(agent: FleetAgent, action: (core: Gossip, now: Now, out: Outbox<GossipProtocol>) => T): T {
-    const result = action(agent.core, this.now, this.#out);
+    const result = action(agent.core, this.nowAt(agent), this.#out);
     this.#carryOut(agent);
     return result;
   }
@@ -274,7 +281,7 @@ export class SimulatedFleet {
 
   #deliver(packet: Packet): void {
     const { from, to, source, target, message } = packet;
-    const { now } = this;
+    const now = this.nowAt(to);
     const waitMicros = Math.max(to.stalledUntil, to.overloadedUntil) - now.monotonic;
     if (waitMicros > 0) {
       this.queue.after(waitMicros, () => this.#deliver(packet));
@@ -307,7 +314,7 @@ export class SimulatedFleet {
   #wake(agent: FleetAgent): void {
     agent.wake = undefined;
     if (agent.stalledUntil + 1 === this.now.monotonic) this.trace?.write("resume", agent.id);
-    if (this.#dueAt(agent) <= this.queue.now) agent.core.wake(this.now, this.#out);
+    if (this.#dueAt(agent) <= this.queue.now) agent.core.wake(this.nowAt(agent), this.#out);
     this.#carryOut(agent);
   }
 

@@ -145,5 +145,6 @@ export function disagreements({ agents }: SimulatedFleet): readonly string[] {
 
 function claimText({ member, generation, incarnation, ...rest }: Incarnation): string {
   const kind = "kind" in rest ? ` ${String(rest.kind)}` : "";
-  return `${member}${kind} ${generation}.${incarnation}`;
+  const at = "address" in rest ? ` at ${String(rest.address)}` : "";
+  return `${member}${kind} ${generation}.${incarnation}${at}`;
 }

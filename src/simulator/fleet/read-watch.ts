@@ -10,14 +10,15 @@ export class ReadWatch {
   readonly #watched = new WeakMap<Gossip, Map<string, string>>();
 
   /** For `SimulatedFleetOptions.onEvent`. */
-  event({ core }: FleetAgent, event: GossipEvent, { now }: SimulatedFleet): void {
+  event(agent: FleetAgent, event: GossipEvent, fleet: SimulatedFleet): void {
     if (event.kind !== "values") return;
+    const [{ core }, now] = [agent, fleet.nowAt(agent)];
     const watched = this.#watched.get(core) ?? new Map<string, string>();
     this.#watched.set(core, watched);
     for (const key of event.keys) watched.set(key, textOf(valueOf(core.values, key, now.wall)));
   }
 
-  /** What the agent's programs get wrong. It means something only once the fleet agrees on its members. */
+  /** What the agent's programs get wrong. It means something only once the fleet agrees on its members and the time. */
   *disagreements({ id, core }: FleetAgent, fleet: SimulatedFleet): Generator<string> {
     const watched = this.#watched.get(core) ?? new Map<string, string>();
     for (const key of new Set([...core.values.keys(), ...watched.keys()])) {

@@ -37,6 +37,8 @@ export class ValueWatch {
       const through = core.write(key, word, now, out);
       const { own } = core.values;
       if (typeof through !== "number" || own === undefined) return;
+      if (kind === "last" && textOf(core.values.stateOf(key)) !== textOf(word))
+        throw new Violation("valuesAgree", `${agent.id} writes ${key}, but still reads an earlier write`);
       const { writer, generation } = own;
       const cores = new Set(fleet.agents.map((other) => other.core));
       const amount = change.kind === "add" ? change.amount : 0;

@@ -22,6 +22,15 @@ export const gossipBugs = [
   },
   {
     pitfall: 55,
+    bug: "agents keep different cards of one incarnation",
+    file: "src/gossip/membership.ts",
+    text: 'if (known?.kind === "alive") this.#compareCards(card, known);',
+    becomes: "",
+    test: "src/gossip/membership.test.ts",
+    title: "pitfall 55: a member is told if a peer's state has another card of its incarnation",
+  },
+  {
+    pitfall: 55,
     bug: "a member is never told that it is considered dead",
     file: "src/gossip/membership.ts",
     text: "if (accusation !== undefined) this.#options.sender.send(to",

@@ -99,7 +99,7 @@ export const leaseBugs = [
     file: "src/driver/group.ts",
     text: "    this.host.readClock();\n",
     becomes: "",
-    unseen: "no time passes within a turn there",
+    unseen: "no query arrives within a simulated turn",
     test: "src/driver/queries.test.ts",
     title: "pitfall 11: D19: a read gives the core the current time, not that of the turn's start",
   },
