@@ -234,7 +234,11 @@ async function bundled(names, plugin, options) {
   );
 }
 
-/** Node prints the whole line of an uncaught error, so we begin a new one at a statement or member every 500 characters. @param {string} code */
+/**
+ * Node prints the whole line of an uncaught error, so we begin a new one behind a block, or else after 1,000 characters. Breaks at
+ * regular places pack better than breaks by length alone.
+ * @param {string} code
+ */
 function inLines(code) {
   /** @type {number[]} */
   const starts = [];
@@ -251,7 +255,8 @@ function inLines(code) {
     parseSync("chunk.js", code).program,
   );
   const cuts = [0];
-  for (const start of starts) if (start - (cuts.at(-1) ?? 0) > 500) cuts.push(start);
+  for (const start of starts)
+    if (code[start - 1] === "}" || start - (cuts.at(-1) ?? 0) > 1000) cuts.push(start);
   return cuts.map((cut, at) => code.slice(cut, cuts[at + 1])).join("\n");
 }
 
