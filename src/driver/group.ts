@@ -589,6 +589,7 @@ export class GroupRunner implements HostedGroup, Timed {
         this.#newRules = payload;
         this.host.schedule(this);
       },
+      probeLeader: () => void this.query(new Uint8Array(), "linearizable", () => {}),
       failed: (error) => this.host.soon(() => this.#closed || this.#stopWith(error)),
     });
   }

@@ -77,6 +77,7 @@ class Member {
   /** The payloads that the leader had logged. */
   readonly changes: Rules[] = [];
   readonly failures: string[] = [];
+  probes = 0;
   inForce: Rules;
 
   constructor(
@@ -123,6 +124,7 @@ class Member {
       sign: () => new Uint8Array(0),
       send: (to, message) => world.post({ from: self, to, message }),
       change: (payload) => this.changes.push(readRules(new ByteReader(payload))),
+      probeLeader: () => void (this.probes += 1),
       failed: (error) => this.failures.push(error.message),
     });
   }
@@ -414,4 +416,18 @@ it.each([
   member.rules.leaderChanged(a);
   member.rules.receive(from, { kind: "rulesNews", missing: new Map(), waitsFor: [], inUse: ["jobs"] });
   expect(member.failures).toHaveLength(failures);
+});
+
+it("D56: a PBFT member probes a primary whose news a command waits for in vain", () => {
+  const probesOf = (mayLie: boolean, isLeaderDead: boolean): number => {
+    const program = { number: 2, kinds: { ...standard, own: 1 }, mayLie };
+    const world = new World([program, program, program], 2);
+    const backup = world.members.get(b)!;
+    world.lead(a);
+    expect(backup.fate("own")).toEqual({ kind: "notReady", agents: [] });
+    world.deliver(() => isLeaderDead);
+    for (const ms of [2000, 60_000]) world.pass(ms);
+    return backup.probes;
+  };
+  expect([probesOf(true, true), probesOf(true, false), probesOf(false, true)]).toEqual([1, 0, 0]);
 });

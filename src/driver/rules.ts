@@ -49,6 +49,8 @@ export interface RulesHost {
   send(to: AgentId, message: RulesMessage): void;
   /** Has the core log an entry that sets these rules. */
   change(payload: Uint8Array): void;
+  /** Has the core order a read, so that it notices a leader that is gone. */
+  probeLeader(): void;
   /** This agent's program can't take part in the group any more. */
   failed(error: QuorateError): void;
 }
@@ -75,6 +77,8 @@ export class GroupRules {
   isOpen = false;
   #lastInForce: Rules;
   #switchDueAt: number | undefined;
+  /** Whether we have refused a command since the last repetition. */
+  #hasRefused = false;
 
   constructor(host: RulesHost) {
     this.#host = host;
@@ -109,6 +113,7 @@ export class GroupRules {
     return commands.flatMap((command) => {
       const admitted = this.#admit(command);
       if (admitted instanceof Uint8Array) return admitted;
+      this.#hasRefused = true;
       refuse(command, admitted);
       return [];
     });
@@ -265,6 +270,9 @@ export class GroupRules {
     this.#repeatAt = never;
     if (this.#leader === this.#host.self) this.#evaluate();
     else this.#sendKnown();
+    // PBFT has no heartbeats. If we refuse all commands for lack of news, nothing else would replace a dead primary.
+    if (this.#host.mayLie && this.#hasRefused && this.#news === undefined) this.#host.probeLeader();
+    this.#hasRefused = false;
   }
 
   // ── as a member ──

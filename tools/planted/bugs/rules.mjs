@@ -27,6 +27,16 @@ export const rulesBugs = [
   },
   {
     pitfall: 72,
+    bug: "commands wait for the news of a dead primary, which nothing replaces",
+    file: "src/driver/rules.ts",
+    text: "this.#hasRefused = true;",
+    becomes: "",
+    unseen: "simulated PBFT members have no driver",
+    test: "src/driver/rules.test.ts",
+    title: "D56: a PBFT member probes a primary whose news a command waits for in vain",
+  },
+  {
+    pitfall: 72,
     bug: "what a member said counts for ever",
     file: "src/driver/rules.ts",
     text: "if (!up) this.#answers.delete(peer);",
