@@ -492,6 +492,7 @@ export class Driver {
     const wasRunning = this.#state === "running";
     this.#state = "failed";
     if (wasRunning) this.#stop();
+    this.#journal.abort?.();
     this.#o.onFailure(error);
   }
 

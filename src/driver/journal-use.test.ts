@@ -120,6 +120,18 @@ describe("the journal", () => {
     expect(world.journal.flushes).toBe(flushes);
   });
 
+  it("D14: a failure aborts the journal, which may have blocks waiting for a sync", () => {
+    const world = new World().host();
+    let aborts = 0;
+    Object.assign(world.journal, { abort: () => (aborts += 1) });
+    world.core.onReceive = () => {
+      throw new Error("broken");
+    };
+    world.say("break");
+    world.settle();
+    expect(aborts).toBe(1);
+  });
+
   it("D14: a core whose deadline does not advance stops the driver instead of looping", () => {
     const world = new World().host();
     world.core.onWake = () => {

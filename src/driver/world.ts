@@ -63,6 +63,8 @@ export interface DriverJournal {
   restart(group: GroupName): void;
   /** The group needs no record below `neededFrom`. */
   release(group: GroupName, neededFrom: RecordNumber): void;
+  /** The driver has failed: start no further write. The host may close the disk at once. */
+  abort?(): void;
   close(done: (error?: Error) => void): void;
 }
 

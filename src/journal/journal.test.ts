@@ -228,6 +228,21 @@ describe("a disk that fails", () => {
     expect([stage.failures.length, stage.reports]).toEqual([1, []]);
   });
 
+  it.each(["a failure", "abort"])("J13: leaves the disk alone after %s, at any step", (end) => {
+    for (let at = 1; at <= 12; at++) {
+      const stage = new JournalStage({ segmentBytes: 32 * 1024 }).open();
+      stage.append("a", ...Array.from({ length: 7 }, () => filler("a", 7000)));
+      if (end !== "abort") stage.disk.failOperation(stage.disk.operations + at, "error");
+      stage.flush();
+      const steps = end === "abort" ? at : 100;
+      for (let step = 0; step < steps && stage.failures.length === 0; step++) stage.clock.step();
+      if (end === "abort") stage.journal.abort();
+      const before = [stage.disk.operations, stage.reports.length];
+      stage.flush().clock.run();
+      expect([stage.disk.operations, stage.reports.length], `at ${at}`).toEqual(before);
+    }
+  });
+
   it("a disk that hangs delays reports but loses none", () => {
     const stage = new JournalStage().open();
     stage.append("a", "1");

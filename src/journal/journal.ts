@@ -247,6 +247,13 @@ export class Journal {
     this.#closeIfIdle();
   }
 
+  /** Starts no further disk operation, and reports nothing more. Records that are not written yet are lost, as in a crash. */
+  abort(): void {
+    this.#failed = true;
+    this.#store.stop();
+    this.#closeIfIdle();
+  }
+
   #newGroup(name: GroupName): JournalGroup {
     assert(this.#groupsLost === 0, "J8: an unknown group appends nothing while groups are lost");
     const group = new JournalGroup(name);
@@ -419,11 +426,10 @@ export class Journal {
 
   #fail(error: unknown): void {
     if (this.#failed) return;
-    this.#failed = true;
+    this.abort();
     this.#o.onFailure(
       error instanceof Error ? error : new Error("the disk threw something", { cause: error }),
     );
-    this.#closeIfIdle();
   }
 
   #checkOpen(): void {

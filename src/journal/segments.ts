@@ -47,7 +47,7 @@ export class SegmentStore {
   /** A block waits for the next segment. */
   #urgent = false;
   #requestsLeft = 0;
-  #isClosing = false;
+  #isStopped = false;
 
   readonly #ready = (file: DiskFile): void => {
     this.#prepared = this.#newest(file);
@@ -164,7 +164,7 @@ export class SegmentStore {
 
   /** Prepares the next segment, step by step. `urgent`: a block waits for it. Called with each block. */
   prepare(urgent: boolean): void {
-    if (this.#prepared !== undefined || this.#isClosing) return;
+    if (this.#prepared !== undefined || this.#isStopped) return;
     this.#urgent ||= urgent;
     if (this.#next !== undefined) {
       this.#fill(this.#next);
@@ -191,10 +191,15 @@ export class SegmentStore {
     this.#requestsLeft = 0;
   }
 
+  /** Stops preparing segments, for good. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#drafts.end();
+  }
+
   /** Waits for pending disk operations, closes all files, then calls `done`. */
   close(done: () => void): void {
-    this.#isClosing = true;
-    this.#drafts.end();
+    this.stop();
     this.#drafts.whenIdle(() => {
       for (const segment of this.all) segment.file.close();
       done();
