@@ -1,9 +1,9 @@
 /** Closing a driver or a group, and the group's status. */
 import { describe, expect, it } from "vitest";
 import { emptyBytes } from "../core/bytes.ts";
-import { agentId, logIndex, term, type Micros } from "../core/ids.ts";
+import { agentId, groupName, logIndex, term, type Micros } from "../core/ids.ts";
 import type { LogEvent, QueryAnswer } from "./hosted.ts";
-import { main, peer, self, World } from "./test-world.ts";
+import { main, peer, runOf, self, World } from "./test-world.ts";
 
 describe("closing", () => {
   it("closes the journal, refuses queries and runs nothing afterwards", () => {
@@ -42,6 +42,46 @@ describe("closing", () => {
     expect([answers, world.group.entries(logIndex(1), 1e6)]).toEqual([[], undefined]);
     world.settle();
     expect(answers).toEqual([{ kind: "refused", refusal: { kind: "closed" } }, { kind: "closed" }]);
+  });
+
+  /** Applying an entry calls `applied`, then makes the core push a record and a snapshot due. */
+  function applyWith(world: World, applied: () => void): void {
+    const { hosting } = world;
+    const observer = { ...hosting.observer, applied };
+    world.group = world.driver.host({ ...hosting, observer, snapshotLogBytes: 1 });
+    world.core.onApplied = (_, out) => out.records.push({ text: "late" });
+    world.apply(1);
+  }
+
+  it("a group that is closed in a callback does not keep others from taking snapshots", () => {
+    const world = new World();
+    applyWith(world, () => world.group.close());
+    const name = groupName("other");
+    world.driver.host({ ...world.hosting, name, snapshotLogBytes: 1 });
+    world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 1), digestAfter: false });
+    world.driver.receive(peer, name, { kind: "hello", text: "commit" });
+    world.settle();
+    expect(world.told).toContain("taken 1");
+  });
+
+  it("D3: a group that is closed in a callback is hosted again only once that turn's records are durable", () => {
+    const world = new World();
+    applyWith(world, () => {
+      world.group.close();
+      expect(() => world.host()).toThrow("not on disk yet");
+    });
+    expect(world.failures).toEqual([]);
+    expect(() => world.host()).toThrow("not on disk yet");
+    world.sync();
+    expect(() => world.host()).not.toThrow();
+  });
+
+  it("a driver that is closed in a callback appends nothing to its closed journal", () => {
+    const world = new World();
+    const recordCounts: number[] = [];
+    world.journal.close = () => void recordCounts.push(world.journal.records.length);
+    applyWith(world, () => world.driver.close(() => {}));
+    expect(recordCounts).toEqual([world.journal.records.length]);
   });
 
   it("reports a group's status, and how long its leader has been silent", () => {

@@ -61,6 +61,8 @@ export interface DriverServices {
   /** Limits how many snapshots are received at the same time. */
   readonly arrivals: Slots<SnapshotReceiver>;
   soon(task: () => void): void;
+  /** Runs `task` now, or at the end of the current turn. */
+  outsideTurn(task: () => void): void;
   /** Schedules the group for the next turn. */
   schedule(group: GroupRunner): void;
   /** The same, and starts the group if it was not started yet. */
@@ -122,6 +124,8 @@ export class Driver {
   readonly #timer = (): void => this.#timerFired();
   #turnRequested = false;
   #inTurn = false;
+  /** Closings that callbacks asked for. The step that made the callback goes on, and needs its journal, files and slots. */
+  readonly #afterTurn = new Queue<() => void>();
   #timerAt: Micros = never;
   #cancelTimer: (() => void) | undefined;
   #state: "running" | "closed" | "failed" = "running";
@@ -164,6 +168,7 @@ export class Driver {
    */
   host<P extends LogProtocol>(options: HostOptions<P>): HostedGroup {
     assert(this.#state === "running", "a driver that has ended hosts nothing");
+    if (this.#groups.get(options.name)?.isClosed === true) throw stillClosing(options.name);
     assert(!this.#groups.has(options.name), "a group is hosted once");
     assert(this.#groups.size < limits.groupsPerAgentMax, "an agent hosts no more groups than its limit");
     // D3: the new core would take all records before `next` for durable, and might not even be given the last ones.
@@ -254,15 +259,16 @@ export class Driver {
       return;
     }
     const begin = (): boolean => {
-      if (!this.#hosts(group) || group.hibernation !== hibernation || !isStillLost()) return false;
+      if (group.isClosed || group.hibernation !== hibernation || !isStillLost()) return false;
       this.#queueLinkChange(change);
       return true;
     };
     this.#searches.add({ group, lost: peer, begin }, this.#now.monotonic);
   }
 
-  /** Stops all groups, then the journal. Drops waiting inputs. */
+  /** Stops all groups, then the journal. Drops waiting inputs. A turn that is running ends first. */
   close(done: (error?: Error) => void): void {
+    if (this.#inTurn) return this.#afterTurn.push(() => this.close(done));
     if (this.#state !== "running") {
       this.#o.scheduler.soon(() => done());
       return;
@@ -298,6 +304,17 @@ export class Driver {
       this.#fail(error);
     } finally {
       this.#inTurn = false;
+      this.#runAfterTurn();
+    }
+  }
+
+  #runAfterTurn(): void {
+    while (this.#afterTurn.count > 0) {
+      try {
+        this.#afterTurn.take()();
+      } catch (error) {
+        this.#fail(error);
+      }
     }
   }
 
@@ -317,6 +334,10 @@ export class Driver {
       due !== undefined && due.deadline <= now;
       due = this.#deadlines.first()
     ) {
+      if (due.isClosed) {
+        this.#deadlines.remove(due);
+        continue;
+      }
       due.wake();
       this.#deadlines.set(due, due.nextDeadline);
       this.#enqueue(due);
@@ -327,7 +348,7 @@ export class Driver {
     for (let taken = 0; taken < limits.inputsPerTurnMax && this.#inputs.count > 0; taken++) {
       const { group, from, message } = this.#inputs.take();
       // The group may have been closed meanwhile.
-      if (!this.#hosts(group)) continue;
+      if (group.isClosed) continue;
       const search = this.#notStarted.get(group);
       if (search !== undefined) this.#searches.prioritize(search, this.#now.monotonic);
       group.receive(from, message);
@@ -340,7 +361,7 @@ export class Driver {
   #takeLinkChanges(): void {
     for (let taken = 0; taken < limits.linkChangesPerTurnMax && this.#linkChanges.count > 0; taken++) {
       const { group, peer, up } = this.#linkChanges.take();
-      if (!this.#hosts(group)) continue;
+      if (group.isClosed) continue;
       group.linkChanged(peer, up);
       this.#enqueue(group);
     }
@@ -357,7 +378,7 @@ export class Driver {
     for (let left = this.#scheduled.count; left > 0; left--) {
       const group = this.#scheduled.take();
       group.isScheduled = false;
-      if (this.#hosts(group)) group.step();
+      if (!group.isClosed) group.step();
       if (!group.isStepped) this.#stepped.push(group);
       group.isStepped = true;
     }
@@ -375,7 +396,7 @@ export class Driver {
       if (this.#isTurnLong()) break;
       const group = this.#stepped.take();
       group.isStepped = false;
-      if (this.#hosts(group) && group.work()) this.#schedule(group);
+      if (!group.isClosed && group.work()) this.#schedule(group);
       this.#endTurn(group);
     }
     if (this.#stepped.count === 0) return;
@@ -385,7 +406,7 @@ export class Driver {
 
   #endTurn(group: GroupRunner): void {
     // The group may have closed itself.
-    if (!this.#hosts(group)) return;
+    if (group.isClosed) return;
     group.endTurn();
     if (group.hibernation !== undefined) this.#slack.usedGroups.delete(group);
     else if (group.applying.hasAnswered) this.#slack.usedGroups.add(group);
@@ -399,10 +420,6 @@ export class Driver {
     if (this.#state !== "running") return false;
     this.#o.network.flush();
     return true;
-  }
-
-  #hosts(group: GroupRunner): boolean {
-    return this.#groups.get(group.name) === group;
   }
 
   #schedule(group: GroupRunner): void {
@@ -518,6 +535,7 @@ export class Driver {
       takings: new Slots(limits.takingsMax),
       arrivals: new Slots(limits.arrivalsMax),
       soon: (task) => this.#o.scheduler.soon(task),
+      outsideTurn: (task) => (this.#inTurn ? this.#afterTurn.push(task) : task()),
       schedule: (group) => this.#schedule(group),
       activate: (group) => {
         this.#start(group);

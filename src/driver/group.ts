@@ -63,6 +63,7 @@ export class GroupRunner implements HostedGroup, Timed {
   heapPosition = -1;
   isScheduled = false;
   isStepped = false;
+  isClosed = false;
   role: Role;
   leader: AgentId | undefined;
   readonly host: DriverServices;
@@ -97,7 +98,6 @@ export class GroupRunner implements HostedGroup, Timed {
   #hibernated: Hibernation | undefined;
   #campaigns = false;
   #complained = false;
-  #closed = false;
 
   constructor(
     host: DriverServices,
@@ -158,7 +158,7 @@ export class GroupRunner implements HostedGroup, Timed {
   }
 
   propose(commands: readonly Uint8Array[], options: ProposeOptions): void {
-    if (this.#closed) return;
+    if (this.isClosed) return;
     if (options.tracked === true) this.#tracking.add(commands);
     this.#proposals.add(commands, options.onlyAsLeader);
     if (options.isWholeBatch === true) this.host.requestEarlyTurn();
@@ -171,17 +171,17 @@ export class GroupRunner implements HostedGroup, Timed {
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): () => void {
     const cancel = this.#queries.add(question, at, done);
-    if (this.#closed) this.host.soon(() => this.#queries.refuseAll({ kind: "closed" }));
+    if (this.isClosed) this.host.soon(() => this.#queries.refuseAll({ kind: "closed" }));
     else this.host.activate(this);
     return cancel;
   }
 
   entries(from: LogIndex, bytesMax: number): AppliedEntries | undefined {
-    return this.#closed ? undefined : appliedEntries(this, from, bytesMax);
+    return this.isClosed ? undefined : appliedEntries(this, from, bytesMax);
   }
 
   recordAt(index: LogIndex): HeldRecord | undefined {
-    return this.#closed ? undefined : recordHolding(this, index);
+    return this.isClosed ? undefined : recordHolding(this, index);
   }
 
   changes(filter: Uint8Array, from: number, changesMax: number): Changes {
@@ -195,21 +195,21 @@ export class GroupRunner implements HostedGroup, Timed {
 
   order(order: Order, done: (result: OrderResult) => void): void {
     this.#orders.push({ order, done });
-    if (this.#closed) this.host.soon(() => this.#refuseOrders());
+    if (this.isClosed) this.host.soon(() => this.#refuseOrders());
     else this.host.activate(this);
   }
 
   takeSnapshot(done: (taken: SnapshotTaken) => void): void {
-    if (this.#closed) this.host.soon(() => done({ kind: "closed" }));
+    if (this.isClosed) this.host.soon(() => done({ kind: "closed" }));
     else this.#snapshots.take(done);
   }
 
   readSnapshot(index: LogIndex): SnapshotFound {
-    return this.#closed ? { kind: "missing" } : this.#snapshots.read(index);
+    return this.isClosed ? { kind: "missing" } : this.#snapshots.read(index);
   }
 
   replaceSnapshot(index: LogIndex): void {
-    if (!this.#closed) this.#snapshots.noteDamaged(index);
+    if (!this.isClosed) this.#snapshots.noteDamaged(index);
   }
 
   digest(): Uint8Array {
@@ -217,9 +217,13 @@ export class GroupRunner implements HostedGroup, Timed {
   }
 
   close(): void {
-    if (this.#closed) return;
-    this.stop();
-    this.host.removed(this);
+    if (this.isClosed) return;
+    this.isClosed = true;
+    this.#noteHibernation(undefined);
+    this.host.outsideTurn(() => {
+      this.stop();
+      this.host.removed(this);
+    });
   }
 
   // ── for the driver ──
@@ -320,7 +324,7 @@ export class GroupRunner implements HostedGroup, Timed {
   }
 
   stop(): void {
-    this.#closed = true;
+    this.isClosed = true;
     this.#noteHibernation(undefined);
     this.#cancelRestoring();
     this.#snapshots.close();
@@ -590,7 +594,7 @@ export class GroupRunner implements HostedGroup, Timed {
         this.host.schedule(this);
       },
       probeLeader: () => void this.query(new Uint8Array(), "linearizable", () => {}),
-      failed: (error) => this.host.soon(() => this.#closed || this.#stopWith(error)),
+      failed: (error) => this.host.soon(() => this.isClosed || this.#stopWith(error)),
     });
   }
 }

@@ -236,6 +236,9 @@ export interface HostedGroup {
   replaceSnapshot?(index: LogIndex): void;
   /** Digest of the state at `applied`. */
   digest(): Uint8Array;
-  /** Stops hosting the group. Queries are refused as `closed`, and there are no callbacks afterwards. Its records stay in the journal. */
+  /**
+   * Stops hosting the group. Queries are refused as `closed`, and there are no callbacks afterwards. Its records stay in the journal.
+   * If a callback calls it, the step that made that callback still finishes.
+   */
   close(): void;
 }
