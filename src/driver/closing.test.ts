@@ -2,8 +2,9 @@
 import { describe, expect, it } from "vitest";
 import { emptyBytes } from "../core/bytes.ts";
 import { agentId, groupName, logIndex, term, type Micros } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 import type { LogEvent, QueryAnswer } from "./hosted.ts";
-import { main, peer, runOf, self, World } from "./test-world.ts";
+import { command, main, peer, runOf, self, World } from "./test-world.ts";
 
 describe("closing", () => {
   it("closes the journal, refuses queries and runs nothing afterwards", () => {
@@ -29,6 +30,16 @@ describe("closing", () => {
     world.group.close();
     world.settle();
     expect(world.core.heard).toEqual([]);
+  });
+
+  it("reports no overload once the group is closed", () => {
+    const world = new World().host();
+    const large = command(1, 512 * 1024);
+    for (let size = 0; size < 2 * limits.uncommittedBytesMax; size += large.length)
+      world.group.propose([large], { onlyAsLeader: false });
+    world.group.close();
+    world.settle();
+    expect(world.told).toEqual([]);
   });
 
   it("D10, D17: refuses what a closed group is asked, and reads nothing for it", () => {

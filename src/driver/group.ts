@@ -570,6 +570,7 @@ export class GroupRunner implements HostedGroup, Timed {
   }
 
   #refused(session: number, sequence: number, refusal: Refusal): void {
+    if (this.isClosed) return;
     this.#tracking.drop(session, sequence);
     this.options.observer.refused(session, sequence, refusal);
   }
