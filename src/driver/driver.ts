@@ -4,7 +4,7 @@
  * call: inputs queue for the next turn.
  */
 import { assert } from "../core/assert.ts";
-import { createOutbox, type Hibernation, type Now, type Outbox } from "../core/boundary.ts";
+import { createOutbox } from "../core/boundary.ts";
 import { MalformedError, notDone, type QuorateError } from "../core/errors.ts";
 import {
   microsFromMs,
@@ -26,7 +26,7 @@ import { runToEnd } from "../core/steps.ts";
 import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
 import { Slack } from "./slack.ts";
 import { Slots } from "./slots.ts";
-import type { SnapshotReceiver } from "./snapshot-receiver.ts";
+import type { DriverServices } from "./services.ts";
 import { timeSlice } from "./time-slice.ts";
 import type { Clock, DriverJournal, DriverSnapshots, JournalCallbacks, Network, Scheduler } from "./world.ts";
 
@@ -41,39 +41,6 @@ export interface DriverOptions {
   readonly snapshots: (callbacks: Pick<JournalCallbacks, "onFailure">) => DriverSnapshots;
   /** A write failed or an invariant is broken. The driver has stopped for good, and the agent must exit. Called once. */
   readonly onFailure: (error: Error) => void;
-}
-
-/** The driver's services, shared by all its groups. */
-export interface DriverServices {
-  readonly self: AgentId;
-  readonly now: Now;
-  readClock(): void;
-  /** For use between turns, when `now` may be old. */
-  readonly clock: Clock;
-  /** This half of the turn has used up its time. Work that can wait should. */
-  isTurnLong(): boolean;
-  readonly out: Outbox<LogProtocol>;
-  readonly journal: DriverJournal;
-  readonly network: Network;
-  readonly snapshots: DriverSnapshots;
-  /** Limits how many snapshots are taken at the same time, since each keeps an old state in memory. */
-  readonly takings: Slots<object>;
-  /** Limits how many snapshots are received at the same time. */
-  readonly arrivals: Slots<SnapshotReceiver>;
-  soon(task: () => void): void;
-  /** Runs `task` now, or at the end of the current turn. */
-  outsideTurn(task: () => void): void;
-  /** Schedules the group for the next turn. */
-  schedule(group: GroupRunner): void;
-  /** The same, and starts the group if it was not started yet. */
-  activate(group: GroupRunner): void;
-  /** The next turn does not wait for other sockets. Call it before `activate`. */
-  requestEarlyTurn(): void;
-  /** The group fell asleep, woke up, or relies on other peers than before. */
-  hibernated(group: GroupRunner, before: Hibernation | undefined, after: Hibernation | undefined): void;
-  removed(group: GroupRunner): void;
-  /** The disk does not return what was written to it: the agent must stop. */
-  failed(error: unknown): void;
 }
 
 interface Input {
@@ -164,7 +131,7 @@ export class Driver {
   /**
    * Loads a group from its snapshot and journal records; blocking. A later turn wakes its core. Throws `DATA_CORRUPT` if
    * either is damaged, and `DATA_VERSION` if a later program wrote the snapshot. Other groups are not affected. Throws
-   * `NOT_READY` if the group was closed so recently that its last records are not durable.
+   * `NOT_READY` if the group was closed in this turn, or so recently that its last records are not durable.
    */
   host<P extends LogProtocol>(options: HostOptions<P>): HostedGroup {
     assert(this.#state === "running", "a driver that has ended hosts nothing");

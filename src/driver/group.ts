@@ -30,7 +30,7 @@ import { limits } from "../core/limits.ts";
 import { Queue } from "../core/queue.ts";
 import type { SnapshotFound } from "../journal/snapshots.ts";
 import { Applying } from "./applying.ts";
-import type { DriverServices } from "./driver.ts";
+import type { DriverServices } from "./services.ts";
 import type { Timed } from "./heap.ts";
 import type {
   AppliedEntries,
@@ -52,7 +52,7 @@ import { Proposals } from "./proposals.ts";
 import { Queries } from "./queries.ts";
 import { restoringState, type Restoring } from "./restoring.ts";
 import { isRulesMessage } from "./rules-messages.ts";
-import { GroupRules } from "./rules.ts";
+import { type GroupRules, rulesOf } from "./rules.ts";
 import { GroupSnapshots } from "./snapshots.ts";
 import { Tracking } from "./tracking.ts";
 import { isTransfer, type TransferMessage } from "./transfer-messages.ts";
@@ -124,7 +124,13 @@ export class GroupRunner implements HostedGroup, Timed {
     this.#queries = new Queries(options.state, host.clock);
     this.#tracking = new Tracking(options.observer);
     this.#snapshots = new GroupSnapshots(this);
-    this.#rules = this.#makeRules();
+    this.#rules = rulesOf(this, {
+      change: (payload) => {
+        this.#newRules = payload;
+        host.schedule(this);
+      },
+      failed: (error) => host.soon(() => this.isClosed || this.#stopWith(error)),
+    });
     if (core.base !== undefined) this.#tellRestoredRules();
   }
 
@@ -573,29 +579,5 @@ export class GroupRunner implements HostedGroup, Timed {
     if (this.isClosed) return;
     this.#tracking.drop(session, sequence);
     this.options.observer.refused(session, sequence, refusal);
-  }
-
-  #makeRules(): GroupRules | undefined {
-    const { network, self, now } = this.host;
-    const rules = this.core.changeRules && this.options.state.rules;
-    if (rules === undefined || rules.known.kinds.size > limits.kindsOfStateMax) return undefined;
-    return new GroupRules({
-      self,
-      rules,
-      lost: this.options.lost ?? [],
-      namesKinds: this.options.namesKinds,
-      mayLie: this.options.hashSnapshot !== undefined,
-      now: () => now.monotonic,
-      status: () => this.core.status(),
-      versionOf: (peer) => network.versionOf(peer),
-      sign: (known) => this.core.signRules?.(known) ?? new Uint8Array(),
-      send: (to, message) => network.send(to, this.name, "stream", message),
-      change: (payload) => {
-        this.#newRules = payload;
-        this.host.schedule(this);
-      },
-      probeLeader: () => void this.query(new Uint8Array(), "linearizable", () => {}),
-      failed: (error) => this.host.soon(() => this.isClosed || this.#stopWith(error)),
-    });
   }
 }

@@ -8,6 +8,7 @@ import type { LogStatus, Refusal } from "../core/boundary.ts";
 import { ByteWriter } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { microsFromMs, never, type AgentId, type Micros } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 import { allMembers } from "../core/members.ts";
 import {
   noVersion,
@@ -21,6 +22,7 @@ import {
   type RulesView,
 } from "../core/rules.ts";
 import type { WireVersion } from "../core/wire-version.ts";
+import type { GroupRunner } from "./group.ts";
 import { rulesAddedIn, type RulesKnown, type RulesMessage, type RulesNews } from "./rules-messages.ts";
 
 /**
@@ -56,6 +58,31 @@ export interface RulesHost {
 }
 
 type News = Omit<RulesNews, "kind">;
+
+/** Undefined if the group's core or state can't switch rules. */
+export function rulesOf(
+  group: GroupRunner,
+  effects: Pick<RulesHost, "change" | "failed">,
+): GroupRules | undefined {
+  const { core, options } = group;
+  const { network, self, now } = group.host;
+  const rules = core.changeRules && options.state.rules;
+  if (rules === undefined || rules.known.kinds.size > limits.kindsOfStateMax) return undefined;
+  return new GroupRules({
+    self,
+    rules,
+    lost: options.lost ?? [],
+    namesKinds: options.namesKinds,
+    mayLie: options.hashSnapshot !== undefined,
+    now: () => now.monotonic,
+    status: () => core.status(),
+    versionOf: (peer) => network.versionOf(peer),
+    sign: (known) => core.signRules?.(known) ?? new Uint8Array(),
+    send: (to, message) => network.send(to, group.name, "stream", message),
+    probeLeader: () => void group.query(new Uint8Array(), "linearizable", () => {}),
+    ...effects,
+  });
+}
 
 export class GroupRules {
   readonly #host: RulesHost;
