@@ -68,6 +68,16 @@ describe("the disk over node:fs", () => {
     again.close();
   });
 
+  test("a closed file does not reach the file that has its descriptor now", () => {
+    const disk = new NodeDisk(temporaryFolder());
+    const closed = disk.open("a", "create");
+    closed.close();
+    disk.open("b", "create");
+    expect(() => closed.write(0, bytes(1))).toThrow("a is closed");
+    expect(() => closed.read(0, bytes(1))).toThrow("a is closed");
+    disk.close();
+  });
+
   test.skipIf(process.platform !== "linux")(
     "keeps the descriptor of a closed file until its sync has ended, so that no other file gets its number",
     async () => {

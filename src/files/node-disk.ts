@@ -184,7 +184,7 @@ class NodeDiskFile implements DiskFile {
     return attempt(() => {
       let have = 0;
       while (have < into.length) {
-        const count = readSync(this.#descriptor, into, have, into.length - have, offset + have);
+        const count = readSync(this.#openDescriptor(), into, have, into.length - have, offset + have);
         if (count === 0) break;
         have += count;
       }
@@ -194,7 +194,7 @@ class NodeDiskFile implements DiskFile {
 
   write(offset: number, bytes: Uint8Array): void {
     this.#disk.mayWrite();
-    attempt(() => writeAll(this.#descriptor, bytes, offset));
+    attempt(() => writeAll(this.#openDescriptor(), bytes, offset));
     this.#byteLength = Math.max(this.#byteLength, offset + bytes.length);
   }
 
@@ -219,6 +219,12 @@ class NodeDiskFile implements DiskFile {
     if (this.#state !== "open") return;
     this.#state = "closing";
     if (this.#syncs === 0) this.#close();
+  }
+
+  /** After `close`, the number may be that of another file. */
+  #openDescriptor(): number {
+    if (this.#state === "closed") throw new DiskError("EBADF", `EBADF: ${this.name} is closed`);
+    return this.#descriptor;
   }
 
   #close(): void {
