@@ -4,7 +4,7 @@ import { agentId, logIndex, term, type Micros } from "../../core/ids.ts";
 import type { SimulatedMessage } from "../tracing/message-facts.ts";
 import { MessageWatch } from "./message-watch.ts";
 
-const clock = { now: 0, monotonic: () => clock.now as Micros, wall: () => clock.now as Micros };
+const clock = { now: 0, monotonic: () => clock.now as Micros, turnMicros: 0 };
 const end = { index: logIndex(7), term: term(2) };
 const watchOf = (removedAt?: typeof end): MessageWatch =>
   new MessageWatch({ name: agentId("a"), clock, mirror: { oldestVotableLog: () => end, removedAt } }, 1000);

@@ -1,14 +1,14 @@
 /** Checks how an agent handles pre-votes and messages of leaders. Each life of a core has its own instance. */
 import type { AgentId } from "../../core/ids.ts";
-import type { Clock } from "../../driver/world.ts";
 import type { BallotRequest, PreVoteRequest, LogMessage, LogPromise } from "../../log/messages.ts";
 import type { SimulatedMessage } from "../tracing/message-facts.ts";
+import type { AgentClock } from "../agents/agent-clock.ts";
 import { isBehind, unknownTerm, type Mirror } from "../agents/mirror.ts";
 import { Violation } from "../violation.ts";
 
 interface WatchedAgent {
   readonly name: AgentId;
-  readonly clock: Clock;
+  readonly clock: Pick<AgentClock, "monotonic" | "turnMicros">;
   readonly mirror: Pick<Mirror, "oldestVotableLog" | "removedAt">;
 }
 
@@ -38,7 +38,9 @@ export class MessageWatch {
     this.isOfPastTerm = message.term < term;
     if (this.isOfPastTerm || (message.kind !== "heartbeat" && message.kind !== "append")) return;
     this.#leaderTerm = message.term;
-    this.#leaderHeardAt = this.#agent.clock.monotonic();
+    // The message arrived before this turn began.
+    const { clock } = this.#agent;
+    this.#leaderHeardAt = clock.monotonic() - clock.turnMicros;
   }
 
   /** After that input. */
