@@ -198,6 +198,7 @@ class Swarm {
       partialShare: prng.pick([0, 0.2, 0.5]),
       clogs: this.#recurring(0.5, [0.3, 1, 4], [0.05, 0.3, 2]),
       repeatDelayMicros: prng.pick([0, 0, 300_000, 3_000_000]),
+      lostTermShare: prng.chance(0.2) ? prng.pick([0.3, 0.7]) : 0,
     };
   }
 

@@ -26,6 +26,7 @@ const kinds: Readonly<Record<string, (options: SimulationOptions) => boolean>> =
   crashes: ({ crashes }) => happens(crashes),
   pauses: ({ pauses }) => happens(pauses),
   "suspended machines": ({ suspensions }) => happens(suspensions),
+  "terms without appends": ({ links }) => links.lostTermShare !== 0,
   "stalled loops": ({ loopStalls }) => happens(loopStalls),
   "clocks that drift": ({ clockDriftMillionths }) => clockDriftMillionths > 0,
   "clocks that are set": ({ wallJumps }) => happens(wallJumps),

@@ -48,6 +48,8 @@ export interface LinkFaultOptions {
   readonly clogs: Recurring;
   /** Mean additional delay of repeated messages, if links don't keep the order. */
   readonly repeatDelayMicros: number;
+  /** Share of terms whose appends are all lost, while heartbeats pass. Logs then diverge over several terms (Raft, figure 7). Default 0. */
+  readonly lostTermShare?: number;
 }
 
 /**
@@ -239,7 +241,14 @@ export const plainWorld: SimulationOptions = {
     ordered: true,
   },
   partitions: { ...never, oneWayShare: 0 },
-  links: { delays: "exponential", chainedShare: 0, partialShare: 0, clogs: never, repeatDelayMicros: 0 },
+  links: {
+    delays: "exponential",
+    chainedShare: 0,
+    partialShare: 0,
+    clogs: never,
+    repeatDelayMicros: 0,
+    lostTermShare: 0,
+  },
   loopStalls: never,
   clockJumps: never,
   clockStalls: never,

@@ -55,6 +55,8 @@ export class FaultyNetwork {
   readonly #clogged = new Map<number, (Parcel | undefined)[]>();
   /** Arrival of the last message in each direction and channel, if links keep the order. */
   readonly #lastArrival: number[];
+  /** By term: whether its appends are lost. */
+  readonly #lostTerms: boolean[] = [];
   #faults = true;
 
   constructor(options: FaultyNetworkOptions) {
@@ -106,7 +108,7 @@ export class FaultyNetwork {
 
   send(from: number, to: number, channel: number, group: GroupName, message: object): void {
     if (this.#loses(from, to)) return;
-    const passed = this.#asRead(from, to, message);
+    const passed = this.#isOfLostTerm(message) ? undefined : this.#asRead(from, to, message);
     if (passed === undefined) this.counts.lost += 1;
     else this.#pass(from, to, channel, { group, message: passed });
   }
@@ -122,6 +124,12 @@ export class FaultyNetwork {
     const isLost = this.isCut(from, to) || (this.#faults && lossRate > 0 && this.#o.prng.chance(lossRate));
     if (isLost) this.counts.lost += 1;
     return isLost;
+  }
+
+  #isOfLostTerm(message: { readonly kind?: string; readonly term?: number }): boolean {
+    const { lostTermShare = 0 } = this.#o.links;
+    if (lostTermShare === 0 || !this.#faults || message.kind !== "append") return false;
+    return (this.#lostTerms[message.term ?? 0] ??= this.#o.prng.chance(lostTermShare));
   }
 
   /** An undefined parcel is a pulse. */
