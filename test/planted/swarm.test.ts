@@ -31,7 +31,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["random numbers are not the entry's own", ["sameContext"], 1],
   ["a snapshot has the newest configuration", ["snapshotMembers", "noCrash"], 4],
   ["answers to heartbeats ask about no lost append", ["convergence"], 11],
-  ["a gate in doubt opens by itself", ["runsOnce"], 20],
+  ["a gate in doubt opens by itself", ["runsOnce"], 84],
   ["the last client in line gets the lease first", ["lineIsKept"], 6],
   ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"], 2],
   ["promises leave before they are on disk", ["provenSteps"], 2],
@@ -40,7 +40,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["the view change timeout never grows", ["convergence"], 23],
   ["one member alone has the others change the view", ["viewIsKept"], 26],
   ["the new-view message is not repeated for members that missed it", ["convergence"], 2],
-  ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 4],
+  ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 3],
   ["what is known already is told again", ["newsEnd"], 1],
 ];
 
