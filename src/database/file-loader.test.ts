@@ -254,3 +254,27 @@ test("a takeover deletes the generation that a killed restore left behind", asyn
   await stage.files.writer.flush();
   expect(await stage.engine.parts([[0, 0]], 10)).toEqual([[]]);
 });
+
+test.each(["removed", "renamed"])(
+  "E7: a file that is %s during a check leaves no copy behind",
+  async (fate) => {
+    const stage = await Stage.start();
+    const { engine, files, copy } = stage;
+    await stage.append("journal/a", "old");
+    await stage.follow();
+    // The pass finds the file's name, but not the last part that it knows.
+    const parts = engine.parts.bind(engine);
+    vi.spyOn(engine, "parts").mockImplementationOnce(async ([first, ...others], count) => {
+      const names = await parts([first!], count);
+      if (fate === "removed") files.remove("journal/a");
+      else {
+        files.rename("journal/a", "journal/b");
+        for (const _ of many(64)) files.write(files.byPath.get("journal/b")!, 0, Buffer.from("new"));
+      }
+      await files.writer.flush();
+      return [...names, ...(await parts(others, count))];
+    });
+    await copy.loader.follow(engine.stored!, true);
+    expect(await stage.takeOver()).toEqual(fate === "removed" ? {} : { "journal/b": "new" });
+  },
+);

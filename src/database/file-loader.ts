@@ -114,7 +114,8 @@ export class FileLoader {
       if (current !== undefined && after[1] < current.file.lastPart) {
         const [last] = page.splice(0, 1);
         if (last?.file !== after[0] || last.part !== current.file.lastPart) {
-          // The part was covered, or the database has lost it. Load the file again.
+          // The part was covered, or the database has lost it. Load the file again, which may be gone or renamed by now.
+          rmSync(join(this.#folder, current.path), { force: true });
           this.#byPath.delete(current.path);
           seen.delete(current.path);
           [current, after] = [undefined, [after[0] - 1, lastNumber]];
