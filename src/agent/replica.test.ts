@@ -107,3 +107,21 @@ test.each([true, false])(
     expect(warn.mock.calls.join().includes("has no keys")).toBe(!hasKeys);
   },
 );
+
+test("a start that fails during the first load rejects, even if that load ends before the port is closed", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const names = { writer: "other", replica: "a", address: `127.0.0.1:${await freePort()}`, stopped: "" };
+  const head = { ...names, epoch: 1, number: 1, leaseMs: 60_000, generation: 1, hasKeys: false };
+  const error = notDone("CANNOT_CONNECT", "The connection broke.", "");
+  vi.spyOn(Etcd.prototype, "head")
+    .mockResolvedValueOnce(head)
+    .mockResolvedValueOnce({ ...head, number: 2 })
+    .mockRejectedValue(error);
+  const page = new Promise<never>((_resolve, reject) => {
+    vi.spyOn(Etcd.prototype, "close").mockImplementation(async () => reject(error));
+  });
+  vi.spyOn(Etcd.prototype, "parts").mockReturnValue(page);
+  const onFatal = vi.fn<() => void>();
+  await expect(Replica.start({ id: "b", dataDir: "etcd://127.0.0.1:1", onFatal })).rejects.toBe(error);
+  expect(onFatal).not.toHaveBeenCalled();
+});

@@ -132,6 +132,8 @@ export class Replica {
     let isStarted = false;
     let failure: Error | undefined;
     const ready = (): void => {
+      // A failure ends the first load, too. That must not count as a start.
+      if (failure !== undefined) return;
       isStarted = true;
       started();
     };
