@@ -40,3 +40,26 @@ test.each([
   }
   expect(modes).toEqual([null, "prefer", "disable"]);
 });
+
+test.each([
+  ["sslrootcert=system", []],
+  ["sslrootcert=system&sslmode=verify-full", []],
+  ["sslmode=no-verify", ["rejectUnauthorized"]],
+  ["sslmode=no-verify&sslmode=verify-full", []],
+  ["sslmode=no-verify&sslrootcert=package.json", ["ca"]],
+])("with %s, Postgres uses TLS and overrides these defaults: %j", async (options, overridden) => {
+  let ssl: unknown;
+  using _connect = vi.spyOn(pg.Pool.prototype, "connect").mockImplementation(function (this: pg.Pool) {
+    ({ ssl } = new pg.Client(this.options));
+    throw new Error("The server does not support SSL connections");
+  });
+  const engine = await openEngine(`postgres://127.0.0.1:26999/unused?${options}`);
+  await expect(engine.head()).rejects.toMatchObject({ code: "DENIED" });
+  await engine.close();
+  expect(ssl && Object.keys(ssl)).toEqual(overridden);
+});
+
+test("Postgres refuses sslrootcert=system with a mode that checks no name", async () => {
+  const opened = openEngine("postgres://127.0.0.1:26999/unused?sslrootcert=system&sslmode=require");
+  await expect(opened).rejects.toThrow("verify-full");
+});
