@@ -60,6 +60,33 @@ test.each([
   await until(() => agentAt(1) !== undefined, "it is active again");
 });
 
+/** Ends the first turn of a replica that has a group. `disturb` runs as its second takeover starts the agent, which `start` does. */
+async function expectThirdTurn(
+  disturb: (start: () => Promise<AgentRuntime>, folder: string) => Promise<AgentRuntime>,
+): Promise<void> {
+  const startAgent = AgentRuntime.start.bind(AgentRuntime);
+  const onFatal = vi.fn<() => void>();
+  const { replica, agentAt, start } = await startActive({ onFatal });
+  replica.host("main", () => ({ name: "main", mechanism: "raft" }));
+  start.mockImplementationOnce(async (options) => disturb(async () => startAgent(options), options.dataDir));
+  start.mock.calls[0]![0].onFatal!(notDone("DATA_LOCKED", "Another replica has taken over.", ""));
+  await until(
+    () => agentAt(2)?.hub("main") !== undefined || onFatal.mock.calls.length > 0,
+    "it serves or ends",
+  );
+  expect(onFatal).not.toHaveBeenCalled();
+}
+
+test("a replica that loses the database while its agent starts takes over again", async () => {
+  await expectThirdTurn(async (start) => {
+    vi.spyOn(Etcd.prototype, "commit").mockRejectedValueOnce(notDone("DISK_FULL", "It has no room.", ""));
+    const agent = await start();
+    // A sync that fails during the start closes the agent.
+    await agent.close();
+    return agent;
+  });
+});
+
 test("a standby reports a keys file that became unusable, and takes over with the keys that work", async () => {
   const keys = await (await TestKeys.make()).add("agent_1", { days: 100 });
   const error = vi.fn<(line: string) => void>();

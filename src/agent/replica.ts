@@ -224,22 +224,22 @@ export class Replica {
     if (writer === undefined) return;
     using standby = this.#standby;
     this.#standby = undefined;
-    try {
-      this.#relay.passTo(undefined);
-      await this.#serve(writer, standby, ready);
-    } finally {
-      await this.#stepDown(writer);
-    }
+    this.#relay.passTo(undefined);
+    const failure = await this.#serve(writer, standby, ready).catch((error: Error) => error);
+    const loss = await this.#stepDown(writer);
+    // Losing the folder causes errors that look fatal: the agent ends while it starts, or the files change while we load them.
+    if (failure !== undefined) throw loss ?? failure;
   }
 
-  async #stepDown(writer: Writer): Promise<void> {
+  async #stepDown(writer: Writer): Promise<Error | void> {
     // Forget it first: `host` must not use an agent that is closing.
     const agent = this.#agent;
     this.#agent = undefined;
     await agent?.close();
     this.credentials?.forgetListeners();
-    await writer.release();
+    const loss = await writer.release();
     this.#watch.remember(writer.head);
+    return loss;
   }
 
   async #check(): Promise<Head | undefined> {

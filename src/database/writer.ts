@@ -127,10 +127,11 @@ export class Writer {
     return new Promise((resolve, reject) => this.sync((error) => (error ? reject(error) : resolve())));
   }
 
-  /** Flushes, and gives up the lease so that a standby takes over at once. Answer nothing after this call. Never rejects. */
-  async release(): Promise<void> {
-    await this.flush({ address: "", leaseMs: 0 }).catch(() => {});
+  /** Flushes, and gives up the lease so that a standby takes over at once. Answer nothing after this call. Resolves to its error, if any. */
+  async release(): Promise<Error | void> {
+    const failure = await this.flush({ address: "", leaseMs: 0 }).catch((error: Error) => error);
     this.close();
+    return failure;
   }
 
   /** Sends nothing more. */
