@@ -82,29 +82,7 @@ export class Postgres implements Engine {
         "The database's URL has a wrong host or port.",
         "Name one host, the primary, as in db.example.com:5432.",
       );
-    const mode = query.getAll("sslmode").join();
-    if (query.getAll("sslrootcert").join() === "system") {
-      // Anyone can get a certificate from a public authority, so psql insists on checking the name.
-      if (mode !== "" && mode !== "verify-full")
-        throw badOption("sslrootcert=system needs sslmode=verify-full.", "Leave out sslmode.");
-      query.delete("sslrootcert");
-      query.set("sslmode", "verify-full");
-    }
-    for (const [key, file] of query)
-      if (/^ssl(cert|key|rootcert)$/.test(key) && file !== "") readKeyFile(key, file);
-    // node-postgres takes any other word for a yes, and then throws where nobody can catch it.
-    if (query.getAll("ssl").join() === "false") query.set("ssl", "0");
-    const isOverridden = ["sslmode", "sslcert", "sslkey", "sslrootcert"].some((key) => query.get(key));
-    if (!isOverridden && query.getAll("ssl").some((value) => !/^(true|1|0|no-verify|)$/.test(value)))
-      throw badOption(
-        "The database's URL has a wrong value for ssl.",
-        "Use sslmode, as in sslmode=verify-full.",
-      );
-    // node-postgres does not know `allow`, and would check the certificate. We keep that check if other options may ask for it.
-    const isAlone = !query.has("ssl") && !query.has("sslrootcert");
-    if (isAlone && mode === "allow") query.set("sslmode", "prefer");
-    // So `sslmode` means what it does for psql. But node-postgres then ignores its own `no-verify`.
-    if (!query.has("uselibpqcompat")) query.set("uselibpqcompat", String(!isAlone || mode !== "no-verify"));
+    adaptTls(query);
     // Without it, a query that we gave up would keep its connection on the server for as long as a table is locked.
     if (!query.has("lock_timeout")) query.set("lock_timeout", String(answerMsMax));
     // With a blank or a stray `%`, node-postgres would encode our options twice. And it needs a path if there is no host.
@@ -377,6 +355,33 @@ export class Postgres implements Engine {
       );
     return notDone("CANNOT_CONNECT", message, "Check that Postgres runs there, and takes writes.", error);
   }
+}
+
+/** Rewrites the URL's options for TLS as node-postgres needs them. Throws `BAD_OPTION`. */
+function adaptTls(query: URLSearchParams): void {
+  const mode = query.getAll("sslmode").join();
+  if (query.getAll("sslrootcert").join() === "system") {
+    // Anyone can get a certificate from a public authority, so psql insists on checking the name.
+    if (mode !== "" && mode !== "verify-full")
+      throw badOption("sslrootcert=system needs sslmode=verify-full.", "Leave out sslmode.");
+    query.delete("sslrootcert");
+    query.set("sslmode", "verify-full");
+  }
+  for (const [key, file] of query)
+    if (/^ssl(cert|key|rootcert)$/.test(key) && file !== "") readKeyFile(key, file);
+  // node-postgres takes any other word for a yes, and then throws where nobody can catch it.
+  if (query.getAll("ssl").join() === "false") query.set("ssl", "0");
+  const isOverridden = ["sslmode", "sslcert", "sslkey", "sslrootcert"].some((key) => query.get(key));
+  if (!isOverridden && query.getAll("ssl").some((value) => !/^(true|1|0|no-verify|)$/.test(value)))
+    throw badOption(
+      "The database's URL has a wrong value for ssl.",
+      "Use sslmode, as in sslmode=verify-full.",
+    );
+  // node-postgres does not know `allow`, and would check the certificate. We keep that check if other options may ask for it.
+  const isAlone = !query.has("ssl") && !query.has("sslrootcert");
+  if (isAlone && mode === "allow") query.set("sslmode", "prefer");
+  // So `sslmode` means what it does for psql. But node-postgres then ignores its own `no-verify`.
+  if (!query.has("uselibpqcompat")) query.set("uselibpqcompat", String(!isAlone || mode !== "no-verify"));
 }
 
 /** Poolers refuse `lock_timeout`. And psql changes between plain text and TLS with these modes, but node-postgres does not. */
