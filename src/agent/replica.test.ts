@@ -1,7 +1,8 @@
 /** Goal: a replica serves groups and connections as its role allows. Method: a real replica on a database in memory. */
-import { rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { TestSession } from "../../test/support/commands.ts";
 import { MemoryEngine } from "../../test/support/database-place.ts";
 import { TestKeys } from "../../test/support/keys.ts";
 import { freePort, until } from "../../test/support/runtime.ts";
@@ -60,30 +61,46 @@ test.each([
   await until(() => agentAt(1) !== undefined, "it is active again");
 });
 
-/** Ends the first turn of a replica that has a group. `disturb` runs as its second takeover starts the agent, which `start` does. */
-async function expectThirdTurn(
+/** A replica writes in two turns, each to a segment of its own. `disturb` wraps the start of its third agent. */
+async function expectNoLoss(
   disturb: (start: () => Promise<AgentRuntime>, folder: string) => Promise<AgentRuntime>,
 ): Promise<void> {
   const startAgent = AgentRuntime.start.bind(AgentRuntime);
   const onFatal = vi.fn<() => void>();
   const { replica, agentAt, start } = await startActive({ onFatal });
   replica.host("main", () => ({ name: "main", mechanism: "raft" }));
+  const sessionAt = async (turn: number): Promise<void> => {
+    await until(() => agentAt(turn)?.hub("main") !== undefined, "it hosts the group");
+    await new TestSession(agentAt(turn)!.gateway("main")).open();
+  };
+  const endTurn = (): void => start.mock.lastCall![0].onFatal!(notDone("DATA_LOCKED", "It is taken.", ""));
+  await sessionAt(0);
+  endTurn();
+  await sessionAt(1);
+  const { appliedIndex } = agentAt(1)!.hub("main")!;
   start.mockImplementationOnce(async (options) => disturb(async () => startAgent(options), options.dataDir));
-  start.mock.calls[0]![0].onFatal!(notDone("DATA_LOCKED", "Another replica has taken over.", ""));
-  await until(
-    () => agentAt(2)?.hub("main") !== undefined || onFatal.mock.calls.length > 0,
-    "it serves or ends",
-  );
+  endTurn();
+  const hub = () => [agentAt(3), agentAt(2)].find((agent) => agent instanceof AgentRuntime)?.hub("main");
+  await until(() => hub() !== undefined || onFatal.mock.calls.length > 0, "it serves or ends");
   expect(onFatal).not.toHaveBeenCalled();
+  expect(hub()!.lastBefore).toBeGreaterThanOrEqual(appliedIndex);
 }
 
 test("a replica that loses the database while its agent starts takes over again", async () => {
-  await expectThirdTurn(async (start) => {
+  await expectNoLoss(async (start) => {
     vi.spyOn(Etcd.prototype, "commit").mockRejectedValueOnce(notDone("DISK_FULL", "It has no room.", ""));
     const agent = await start();
     // A sync that fails during the start closes the agent.
     await agent.close();
     return agent;
+  });
+});
+
+test("E7: a replica whose copy loses the newest segment after the last pass loads another", async () => {
+  await expectNoLoss(async (start, folder) => {
+    const segments = readdirSync(join(folder, "journal")).filter((name) => name.endsWith(".segment"));
+    rmSync(join(folder, "journal", segments.toSorted().at(-1)!));
+    return start();
   });
 });
 

@@ -10,7 +10,7 @@ import { badOption } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { agentId, type GroupName } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
-import { LocalCopy, memberId } from "../database/local-copy.ts";
+import { LocalCopy, memberId, requireWhole } from "../database/local-copy.ts";
 import { mirroredDisk } from "../database/mirrored-disk.ts";
 import type { StoredFiles } from "../database/stored-files.ts";
 import { openEngine } from "../database/url.ts";
@@ -225,13 +225,10 @@ export class Replica {
     using standby = this.#standby;
     this.#standby = undefined;
     this.#relay.passTo(undefined);
-    const failure = await this.#serve(writer, standby, ready).catch((error: Error) => error);
-    const loss = await this.#stepDown(writer);
-    // Losing the folder causes errors that look fatal: the agent ends while it starts, or the files change while we load them.
-    if (failure !== undefined) throw loss ?? failure;
+    await this.#stepDown(writer, await this.#serve(writer, standby, ready).catch((error: Error) => error));
   }
 
-  async #stepDown(writer: Writer): Promise<Error | void> {
+  async #stepDown(writer: Writer, failure: Error | void): Promise<void> {
     // Forget it first: `host` must not use an agent that is closing.
     const agent = this.#agent;
     this.#agent = undefined;
@@ -239,7 +236,8 @@ export class Replica {
     this.credentials?.forgetListeners();
     const loss = await writer.release();
     this.#watch.remember(writer.head);
-    return loss;
+    // Losing the folder causes errors that look fatal: the agent ends while it starts, or the files change while we load them.
+    if (failure !== undefined) throw loss ?? failure;
   }
 
   async #check(): Promise<Head | undefined> {
@@ -422,24 +420,28 @@ async function storageOf(files: StoredFiles, warn: (what: string) => void): Prom
   // A start needs one new segment. It takes next to no room while it is empty, and without it we could not even serve reads.
   let segmentsCreated = 0;
   return {
-    disks: ({ disk, snapshots }) => ({
-      disk: mirroredDisk({
-        local: disk,
-        files,
-        prefix: "journal/",
-        syncTimes: disk.syncTimes,
-        hasRoom: () => segmentsCreated++ === 0 || hasRoom(3 * smallJournal.segmentBytes),
-      }),
-      snapshots: mirroredDisk({
-        local: snapshots,
-        files,
-        prefix: "snapshots/",
-        hasRoom: () => hasRoom(0),
-        // The state may have grown far beyond the last snapshot.
-        mayWrite: fits,
-      }),
-      journal: smallJournal,
-    }),
+    disks: ({ path, disk, snapshots }) => {
+      // The journal opens its files in this same tick.
+      requireWhole(path, files);
+      return {
+        disk: mirroredDisk({
+          local: disk,
+          files,
+          prefix: "journal/",
+          syncTimes: disk.syncTimes,
+          hasRoom: () => segmentsCreated++ === 0 || hasRoom(3 * smallJournal.segmentBytes),
+        }),
+        snapshots: mirroredDisk({
+          local: snapshots,
+          files,
+          prefix: "snapshots/",
+          hasRoom: () => hasRoom(0),
+          // The state may have grown far beyond the last snapshot.
+          mayWrite: fits,
+        }),
+        journal: smallJournal,
+      };
+    },
     isCurrent: () => writer.holds,
     [Symbol.dispose]: () => clearInterval(timer),
   };

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { thrownMessage } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
+import { unusable } from "../files/access.ts";
 import { newClusterId } from "../files/cluster-id.ts";
 import { createDataFolder, renewKey } from "../files/data-folder.ts";
 import { FolderLock, LockHolder } from "../files/folder-lock.ts";
@@ -68,7 +69,10 @@ export class LocalCopy implements Disposable {
 
   /** Downloads the folder from the database, and generates a key: private keys are never stored there. */
   async load(writer: Writer): Promise<StoredFiles> {
-    const files = await this.loader.load(writer);
+    const files = await this.loader.load(writer).catch((error: NodeJS.ErrnoException) => {
+      throw error.code === "ENOENT" ? unusable(this.path, error) : error;
+    });
+    requireWhole(this.path, files);
     if (!files.byPath.has("identity.json"))
       throw notDone(
         "DATA_MISSING",
@@ -100,6 +104,18 @@ export class LocalCopy implements Disposable {
     this.loader.stop();
     this.#lock.release();
     rmSync(this.#parent, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Systems clean their temporary folder, also after the last pass. A journal without its newest segment looks whole, but lacks
+ * acknowledged entries (E7). Throws `DENIED`, after which a running replica loads another copy.
+ */
+export function requireWhole(folder: string, files: StoredFiles): void {
+  try {
+    for (const path of files.byPath.keys()) statSync(join(folder, path));
+  } catch (error) {
+    throw unusable(folder, error);
   }
 }
 
