@@ -18,9 +18,9 @@ function world() {
     queues: new TableMachine(queueParts),
   });
   const join = (name: string) => {
-    const { client, connection } = small.join(name);
+    const { client, clock, connection } = small.join(name);
     const [leases, gates] = [leaseFace(client, "leases"), gateFace(client, "gates")];
-    return { client, connection, leases, gates, queues: queueFace<string>(client, "queues") };
+    return { client, clock, connection, leases, gates, queues: queueFace<string>(client, "queues") };
   };
   return { small, ann: join("ann"), bob: join("bob") };
 }
@@ -54,6 +54,15 @@ it("S18: does not return a lease whose grant is on its way, because it releases 
   await small.pass(10);
   await small.during(100, ann.client.closeGracefully());
   expect(await late).toMatchObject({ code: "CLOSED", outcome: "notDone" });
+});
+
+it("keeps no timer for a lease that was granted while it closed", async () => {
+  const { small, ann } = world();
+  await small.during(100, ann.leases.acquire("another"));
+  const late = ann.leases.acquire("deploy", { ttlMs: 3_600_000 });
+  await small.pass(10);
+  await small.during(6000, Promise.allSettled([late, ann.client.closeGracefully()]));
+  expect(ann.clock.timers).toBe(0);
 });
 
 it("lets the event loop run between the tries of a caller that does not pause", async () => {

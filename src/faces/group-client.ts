@@ -166,6 +166,8 @@ export class GroupClient {
     this.#closing?.abort();
     if (tasks.length > 0) await this.#waitOrTimeOut(Promise.all(tasks.map(async (task) => task())));
     this.close();
+    // A lease that was granted in the meantime would keep its timer, and so this client, until it expires.
+    void Promise.allSettled(this.#closingTasks.toArray().map(async (task) => task()));
   }
 
   async #waitOrTimeOut(work: Promise<unknown>): Promise<void> {

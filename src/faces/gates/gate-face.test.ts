@@ -477,6 +477,8 @@ it("a client that closes just as it is let through a gate runs the action or wit
     };
     await during(200, Promise.allSettled([closeSoon(), ann.gates.once("refund", 1, () => 1)]));
     expect((await during(150, bob.gates.get("refund")))?.kind, `${ticks} ticks`).not.toBe("running");
+    ann.clock.advance(6000);
+    expect(ann.clock.timers, `${ticks} ticks`).toBe(0);
   }
 });
 

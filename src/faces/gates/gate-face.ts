@@ -333,8 +333,8 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
     cancelTask();
     switch (answer.kind) {
       case "yours": {
-        const hold = new GateHold(claim, answer.token, askedAtMs);
-        if (!hold.isOver && !table.client.isClosing) return hold.run(args, run);
+        const hold = table.client.isClosing ? undefined : new GateHold(claim, answer.token, askedAtMs);
+        if (hold?.isOver === false) return hold.run(args, run);
         // The client closes, or the answer took so long that the gate may be in doubt. Nothing was done yet, so withdraw.
         await table.client.finishBeforeClosing(claim.giveUp("withdraw"));
         break;
