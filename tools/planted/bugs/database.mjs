@@ -213,4 +213,13 @@ export const databaseBugs = [
     becomes: "false",
     title: "E11: is not served after an interrupted restore, until that is repeated",
   },
+  {
+    ...machines,
+    bug: "a replica serves from a copy that has lost its newest segment",
+    file: "src/agent/replica.ts",
+    text: "requireWhole(path, files);",
+    becomes: "",
+    test: "src/agent/replica.test.ts",
+    title: "E7: a replica whose copy loses the newest segment after the last pass loads another",
+  },
 ];

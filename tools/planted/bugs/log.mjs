@@ -241,6 +241,27 @@ export const logBugs = [
   },
   {
     pitfall: 1,
+    bug: "a callback closes its group in the middle of a step",
+    file: "src/driver/driver.ts",
+    text: "(this.#inTurn ? this.#afterTurn.push(task) : task())",
+    becomes: "task()",
+    unseen: "simulated groups end only with their agent",
+    test: "src/driver/closing.test.ts",
+    title:
+      "D3: a group that is closed in a callback is hosted again only once that turn's records are durable",
+  },
+  {
+    pitfall: 1,
+    bug: "the journal of a failed driver goes on writing",
+    file: "src/driver/driver.ts",
+    text: "this.#journal.abort?.();",
+    becomes: "",
+    unseen: "a simulated process ends as soon as its driver fails",
+    test: "src/driver/journal-use.test.ts",
+    title: "D14: a failure aborts the journal, which may have blocks waiting for a sync",
+  },
+  {
+    pitfall: 1,
     bug: "promises leave at once",
     file: "src/driver/group.ts",
     text: "this.#promises.add(out.sendsOnceDurable.at(at), this.pushed);",
