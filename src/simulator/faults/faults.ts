@@ -109,7 +109,7 @@ export class Faults {
     const prng = this.#momentPrng;
     if (badMoments === 0 || this.#schedule.isOver) return;
     const isRunning = (): boolean => agent.condition === "running";
-    // Without a leader it would campaign, if it took that old configuration for the current one (R97).
+    // Cut off an agent that rejoins while its log still shows it as a voter: it must not campaign then (R97).
     if (agent.mirror.votesBeforeRemoval(agent.name) && prng.chance(0.5))
       this.#schedule.atMoment(0, isRunning, () => this.links.isolate(agent));
     if (!prng.chance(badMoments)) return;

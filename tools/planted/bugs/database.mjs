@@ -214,7 +214,7 @@ export const databaseBugs = [
     title: "E11: is not served after an interrupted restore, until that is repeated",
   },
   {
-    ...machines,
+    ...inMemory,
     bug: "a replica serves from a copy that has lost its newest segment",
     file: "src/agent/replica.ts",
     text: "requireWhole(path, files);",
