@@ -95,7 +95,7 @@ class Swarm {
       ...this.#settings(agents),
       network,
       partitions: { ...this.#recurring(0.6, [0.5, 2, 5], [0.2, 1, 4]), oneWayShare: prng.pick([0, 0.3, 1]) },
-      links: this.#links(),
+      links: this.#links(streamOf(seed, "terms")),
       crashes: this.#recurring(0.7, [0.3, 1, 4], [0.05, 0.5, 3]),
       pauses: this.#recurring(0.5, [0.5, 2, 5], [0.1, 0.4, 2]),
       campaigns: this.#recurring(0.2, [0.5, 3]),
@@ -189,7 +189,7 @@ class Swarm {
     };
   }
 
-  #links(): LinkFaultOptions {
+  #links(terms: Prng): LinkFaultOptions {
     const prng = this.#prng;
     if (!this.#has(0.65)) return plainWorld.links;
     return {
@@ -198,7 +198,7 @@ class Swarm {
       partialShare: prng.pick([0, 0.2, 0.5]),
       clogs: this.#recurring(0.5, [0.3, 1, 4], [0.05, 0.3, 2]),
       repeatDelayMicros: prng.pick([0, 0, 300_000, 3_000_000]),
-      lostTermShare: prng.chance(0.2) ? prng.pick([0.3, 0.7]) : 0,
+      lostTermShare: terms.chance(0.2) ? terms.pick([0.3, 0.7]) : 0,
     };
   }
 
