@@ -9,6 +9,7 @@ import { type HashKey, keyedHash } from "./keyed-hash.ts";
 
 /** A power of two. */
 const cellsAtFirst = 16;
+const waitingMax = 128;
 
 export type IsKeyOf = (slot: number, bytes: Uint8Array, from: number, to: number) => boolean;
 
@@ -19,16 +20,24 @@ export class KeyIndex {
    * Two integers per cell: the key's hash, and its slot plus 1, or 0 if the cell is free. At most half of the cells are
    * used.
    */
-  #cells = new Int32Array(2 * cellsAtFirst);
+  #cells: Int32Array;
+  /** Hash and slot of each key that was added, but has no cell yet. Cache misses overlap if we look up many cells in one loop. */
+  readonly #waiting: number[] = [];
+  #waitingLength = 0;
   count: number = 0;
 
-  constructor(hashKey: HashKey, isKeyOf: IsKeyOf) {
+  /** Has room for `expectedCount` keys from the start. */
+  constructor(hashKey: HashKey, isKeyOf: IsKeyOf, expectedCount = 0) {
+    let cells = cellsAtFirst;
+    while (cells < 2 * expectedCount) cells *= 2;
+    this.#cells = new Int32Array(2 * cells);
     this.#hashKey = hashKey;
     this.#isKeyOf = isKeyOf;
   }
 
   /** The slot of the key `bytes[from … to)`; -1 if there is none. */
   find(bytes: Uint8Array, from: number, to: number): number {
+    this.#putWaiting();
     const hash = keyedHash(bytes, from, to, this.#hashKey);
     const cells = this.#cells;
     const last = cells.length - 1;
@@ -42,11 +51,14 @@ export class KeyIndex {
   add(slot: number, bytes: Uint8Array, from: number, to: number): void {
     this.count += 1;
     if (4 * this.count > this.#cells.length) this.#grow();
-    this.#put(keyedHash(bytes, from, to, this.#hashKey), slot);
+    this.#waiting[this.#waitingLength++] = keyedHash(bytes, from, to, this.#hashKey);
+    this.#waiting[this.#waitingLength++] = slot;
+    if (this.#waitingLength === 2 * waitingMax) this.#putWaiting();
   }
 
   /** The key must have this slot. */
   delete(slot: number, bytes: Uint8Array, from: number, to: number): void {
+    this.#putWaiting();
     const cells = this.#cells;
     const last = cells.length - 1;
     let free = firstCellOf(keyedHash(bytes, from, to, this.#hashKey), last);
@@ -61,6 +73,12 @@ export class KeyIndex {
     }
     cells[free + 1] = 0;
     this.count -= 1;
+  }
+
+  #putWaiting(): void {
+    const waiting = this.#waiting;
+    for (let at = 0; at < this.#waitingLength; at += 2) this.#put(waiting[at]!, waiting[at + 1]!);
+    this.#waitingLength = 0;
   }
 
   #put(hash: number, slot: number): void {

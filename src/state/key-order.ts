@@ -10,14 +10,37 @@ import { firstPosition } from "../core/search.ts";
 /** Compares the slot's key with `bytes[from … to)`, like {@link compareKeys}. */
 export type CompareKeyOf = (slot: number, bytes: Uint8Array, from: number, to: number) => number;
 
-interface Leaf {
-  readonly slots: number[];
-  /** When this leaf was created. Leaves of earlier generations are shared with a frozen view. */
-  readonly generation: number;
-}
-
 const leafSlotsMax = 256;
 const leafSlotsMin = 64;
+
+class Leaf {
+  /** Outside the heap, where the garbage collector need not scan them. One more than the limit: we split after adding. */
+  readonly slots = new Int32Array(leafSlotsMax + 1);
+  count = 0;
+  /** When this leaf was created. Leaves of earlier generations are shared with a frozen view. */
+  readonly generation: number;
+
+  constructor(generation: number) {
+    this.generation = generation;
+  }
+
+  get last(): number {
+    return this.slots[this.count - 1]!;
+  }
+
+  insert(position: number, slot: number): void {
+    if (position < this.count) this.slots.copyWithin(position + 1, position, this.count);
+    this.slots[position] = slot;
+    this.count += 1;
+  }
+
+  /** Adds the other leaf's slots from `position` on. */
+  appendFrom(other: Leaf, position = 0): this {
+    this.slots.set(other.slots.subarray(position, other.count), this.count);
+    this.count += other.count - position;
+    return this;
+  }
+}
 
 export class KeyOrder {
   readonly #compare: CompareKeyOf;
@@ -36,48 +59,52 @@ export class KeyOrder {
   add(slot: number, bytes: Uint8Array, from: number, to: number): void {
     if (this.#leaves.length === 0) return this.append(slot);
     const at = this.#leafOf(bytes, from, to);
-    const { slots } = this.#ownLeaf(at);
-    if (this.#compare(slots.at(-1)!, bytes, from, to) < 0) slots.push(slot);
-    else slots.splice(this.#positionIn(slots, bytes, from, to), 0, slot);
-    if (slots.length > leafSlotsMax) this.#split(at);
+    const leaf = this.#ownLeaf(at);
+    const isLast = this.#compare(leaf.last, bytes, from, to) < 0;
+    leaf.insert(isLast ? leaf.count : this.#positionIn(leaf, bytes, from, to), slot);
+    if (leaf.count > leafSlotsMax) this.#split(at);
   }
 
   /** Like `add`, without a search: the slot's key must sort after all others. */
   append(slot: number): void {
-    const at = this.#leaves.length - 1;
-    if (at >= 0 && this.#leaves[at]!.slots.length < leafSlotsMax) this.#ownLeaf(at).slots.push(slot);
-    else this.#leaves.push({ slots: [slot], generation: this.#generation });
+    const leaves = this.#leaves;
+    if (leaves.length === 0 || leaves[leaves.length - 1]!.count === leafSlotsMax)
+      leaves.push(new Leaf(this.#generation));
+    const leaf = this.#ownLeaf(leaves.length - 1);
+    leaf.insert(leaf.count, slot);
   }
 
   /** The key must have this slot. */
   delete(slot: number, key: Uint8Array): void {
     const at = this.#leafOf(key, 0, key.length);
-    const { slots } = this.#ownLeaf(at);
-    const position = slots.indexOf(slot);
-    assert(position >= 0, "only keys that are there are deleted");
-    slots.splice(position, 1);
-    if (slots.length < leafSlotsMin) this.#join(at);
+    const leaf = this.#ownLeaf(at);
+    const position = leaf.slots.indexOf(slot);
+    assert(position >= 0 && position < leaf.count, "only keys that are there are deleted");
+    leaf.slots.copyWithin(position, position + 1, leaf.count);
+    leaf.count -= 1;
+    if (leaf.count < leafSlotsMin) this.#join(at);
   }
 
   /** Whether this key would be the last. */
   isBehindAll(bytes: Uint8Array, from: number, to: number): boolean {
-    const last = this.#leaves.at(-1)?.slots.at(-1);
-    return last === undefined || this.#compare(last, bytes, from, to) < 0;
+    const leaves = this.#leaves;
+    return leaves.length === 0 || this.#compare(leaves[leaves.length - 1]!.last, bytes, from, to) < 0;
   }
 
   /** The first of `slotsFrom`, without the cost of a generator. */
   firstFrom(key: Uint8Array): number | undefined {
     if (this.#leaves.length === 0) return undefined;
     const at = this.#leafOf(key, 0, key.length);
-    const { slots } = this.#leaves[at]!;
-    return slots[this.#positionIn(slots, key, 0, key.length)] ?? this.#leaves[at + 1]?.slots[0];
+    const leaf = this.#leaves[at]!;
+    const position = this.#positionIn(leaf, key, 0, key.length);
+    return position < leaf.count ? leaf.slots[position] : this.#leaves[at + 1]?.slots[0];
   }
 
   /** The slots from `key` on, in order. Don't change anything while reading. */
   slotsFrom(key: Uint8Array): Iterable<number> {
     if (this.#leaves.length === 0) return [];
     const at = this.#leafOf(key, 0, key.length);
-    return slotsOf(this.#leaves, at, this.#positionIn(this.#leaves[at]!.slots, key, 0, key.length));
+    return slotsOf(this.#leaves, at, this.#positionIn(this.#leaves[at]!, key, 0, key.length));
   }
 
   /** All slots as they are now, in order, to be read once. Takes time in proportion to the leaves. */
@@ -87,9 +114,9 @@ export class KeyOrder {
   }
 
   checkInvariants(): void {
-    for (const { slots } of this.#leaves) {
-      assert(slots.length > 0, "no leaf is empty");
-      assert(slots.length <= leafSlotsMax, "no leaf is too long");
+    for (const { count } of this.#leaves) {
+      assert(count > 0, "no leaf is empty");
+      assert(count <= leafSlotsMax, "no leaf is too long");
     }
   }
 
@@ -102,40 +129,38 @@ export class KeyOrder {
   }
 
   /** The position of the key, or where it would be inserted. */
-  #positionIn(slots: readonly number[], bytes: Uint8Array, from: number, to: number): number {
-    const isReached = (at: number): boolean =>
-      at >= slots.length || this.#compare(slots[at]!, bytes, from, to) >= 0;
-    return (this.#position = firstPositionNear(this.#position + 1, slots.length, isReached));
+  #positionIn({ slots, count }: Leaf, bytes: Uint8Array, from: number, to: number): number {
+    const isReached = (at: number): boolean => at >= count || this.#compare(slots[at]!, bytes, from, to) >= 0;
+    return (this.#position = firstPositionNear(this.#position + 1, count, isReached));
   }
 
   /** The leaf, copied first if a frozen view shares it. */
   #ownLeaf(at: number): Leaf {
     const leaf = this.#leaves[at]!;
     if (leaf.generation === this.#generation) return leaf;
-    const own = { slots: leaf.slots.slice(), generation: this.#generation };
-    this.#leaves[at] = own;
-    return own;
+    return (this.#leaves[at] = new Leaf(this.#generation).appendFrom(leaf));
   }
 
   #split(at: number): void {
-    const { slots } = this.#ownLeaf(at);
+    const leaf = this.#ownLeaf(at);
     // Split the last leaf at its end, so that ascending keys (a log, a counter) leave full leaves behind.
     const isLast = at === this.#leaves.length - 1;
     const kept = isLast ? leafSlotsMax : leafSlotsMax / 2;
-    this.#leaves.splice(at + 1, 0, { slots: slots.splice(kept), generation: this.#generation });
+    this.#leaves.splice(at + 1, 0, new Leaf(this.#generation).appendFrom(leaf, kept));
+    leaf.count = kept;
   }
 
   /** Merges a small leaf with a neighbour, if the result still has room to grow. */
   #join(at: number): void {
-    const { slots } = this.#leaves[at]!;
-    if (slots.length === 0) {
+    if (this.#leaves[at]!.count === 0) {
       this.#leaves.splice(at, 1);
       return;
     }
     const left = at > 0 ? at - 1 : at;
-    const [first, second] = [this.#leaves[left]!.slots, this.#leaves[left + 1]?.slots];
-    if (second === undefined || first.length + second.length > leafSlotsMax - leafSlotsMin) return;
-    this.#leaves.splice(left, 2, { slots: [...first, ...second], generation: this.#generation });
+    const [first, second] = [this.#leaves[left]!, this.#leaves[left + 1]];
+    if (second === undefined || first.count + second.count > leafSlotsMax - leafSlotsMin) return;
+    this.#ownLeaf(left).appendFrom(second);
+    this.#leaves.splice(left + 1, 1);
   }
 }
 
@@ -176,7 +201,7 @@ function* slotsOf(
   first: number,
 ): Generator<number, void, undefined> {
   for (let at = firstLeaf, place = first; at < leaves.length; at++, place = 0) {
-    const { slots } = leaves[at]!;
-    for (; place < slots.length; place++) yield slots[place]!;
+    const { slots, count } = leaves[at]!;
+    for (; place < count; place++) yield slots[place]!;
   }
 }

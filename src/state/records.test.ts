@@ -1,11 +1,12 @@
 /** Compares the records of a map with a simple model, including frozen views. */
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { encodeText } from "../core/index.ts";
+import { ByteWriter, encodeText, MalformedError, runToEnd } from "../core/index.ts";
 import { emptyHash, HashSum, hashRange } from "./hash.ts";
 import { KeyIndex } from "./key-index.ts";
 import { fixedHashKey, keyedHash } from "./keyed-hash.ts";
-import { Records, type VersionedRecord } from "./records.ts";
+import { readRecords, Records, type VersionedRecord } from "./records.ts";
 import { recordOf } from "./test-map.ts";
 
 type Model = Map<string, VersionedRecord>;
@@ -85,6 +86,35 @@ describe("the records of a map", () => {
       ),
       { numRuns: 50 },
     );
+  });
+
+  it("S10: stay in order while thousands come and go, also in frozen views and after a restore", () => {
+    let records = new Records(fixedHashKey);
+    const model: Model = new Map();
+    const frozen: { view: Iterable<VersionedRecord>; held: VersionedRecord[] }[] = [];
+    let version = 0;
+    // Scattered keys split leaves, and deleting most of them joins leaves and empties slabs.
+    for (const [round, keptOneIn] of [1, 9, 2, 50, 1].entries()) {
+      for (let count = 0; count < 3000; count++) {
+        const name = `${(count * 1237) % 3000}`;
+        const record = recordOf(name, new Uint8Array(100).fill(round));
+        version += 1;
+        if (count % keptOneIn === 0) {
+          records.set(record, version);
+          model.set(name, { version, record });
+        } else assert.equal(records.delete(encodeText(name), version), model.delete(name));
+        if (count === 1500) frozen.push({ view: records.freeze(), held: inOrder(model) });
+      }
+      if (round % 2 === 0) records = runToEnd(readRecords(records.snapshot(), fixedHashKey));
+      records.checkInvariants();
+      assert.deepEqual(copies(records.from("")), inOrder(model));
+    }
+    for (const { view, held } of frozen) assert.deepEqual(copies(view), held);
+  });
+
+  it("allocate little for a snapshot that only claims to have many", () => {
+    const head = new ByteWriter().uint53(1).uint53(2 ** 50);
+    expect(() => runToEnd(readRecords([head.finish()], fixedHashKey))).toThrow(MalformedError);
   });
 
   it("tell keys with the same hash apart", () => {

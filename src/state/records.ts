@@ -30,7 +30,7 @@ import { compareKeys, KeyOrder } from "./key-order.ts";
 import type { HashKey } from "./keyed-hash.ts";
 import { checkRecord, keyEnd, keyStart, recordKey } from "./map-record.ts";
 import { PieceReader } from "./pieces.ts";
-import { type Slab, Slabs } from "./slabs.ts";
+import { type Slab, Slabs, type SlabsById } from "./slabs.ts";
 
 export interface VersionedRecord {
   /** Index of the command that wrote it. */
@@ -46,15 +46,23 @@ interface KeyedRecord extends VersionedRecord {
 /** The data of `pageSlots` consecutive slots. */
 interface Page {
   readonly numbers: Int32Array;
-  /** The slab of each record; undefined for free slots. */
-  readonly slabs: (Slab | undefined)[];
   /** When this page was created. Pages of earlier generations are shared with a frozen view. */
   readonly generation: number;
 }
 
-/** Fields of a slot. Its record is `bytes[from … from + byteLength)` of its slab; `a` to `d` are its hash. */
-const at = { versionLow: 0, versionHigh: 1, from: 2, byteLength: 3, a: 4, b: 5, c: 6, d: 7 } as const;
-const numbersPerSlot = 8;
+/** Fields of a slot. Its record is `bytes[from … from + byteLength)` of the slab with that id (0: free); `a` to `d` are its hash. */
+const at = {
+  slab: 0,
+  from: 1,
+  byteLength: 2,
+  versionLow: 3,
+  versionHigh: 4,
+  a: 5,
+  b: 6,
+  c: 7,
+  d: 8,
+} as const;
+const numbersPerSlot = 9;
 const pageBits = 7;
 const pageSlots = 1 << pageBits;
 const slotMask = pageSlots - 1;
@@ -66,6 +74,8 @@ const headBytes = 16;
 const pieceBytesAtFirst = 4096;
 /** In snapshots, before each record: its version and length. */
 const entryHeadBytes = 12;
+/** We size the index by the number of records that a snapshot claims, up to this one: a forged number costs 16 MiB at most. */
+const trustedCountMax = 2 ** 20;
 
 export class Records {
   readonly hashKey: HashKey;
@@ -83,9 +93,13 @@ export class Records {
   /** Sum of the hashes of all records with their versions. */
   readonly sum: HashSum = new HashSum();
 
-  constructor(hashKey: HashKey) {
+  constructor(hashKey: HashKey, expectedCount = 0) {
     this.hashKey = hashKey;
-    this.#index = new KeyIndex(hashKey, (slot, bytes, from, to) => this.#isKeyOf(slot, bytes, from, to));
+    this.#index = new KeyIndex(
+      hashKey,
+      (slot, bytes, from, to) => this.#isKeyOf(slot, bytes, from, to),
+      expectedCount,
+    );
   }
 
   get size(): number {
@@ -136,9 +150,9 @@ export class Records {
   }
 
   #put(slot: number, slab: Slab, from: number, byteLength: number, version: number): void {
-    const { numbers, slabs } = this.#ownPage(slot);
+    const { numbers } = this.#ownPage(slot);
     const first = firstOf(slot);
-    slabs[slot & slotMask] = slab;
+    numbers[first + at.slab] = slab.id;
     numbers[first + at.versionLow] = version;
     numbers[first + at.versionHigh] = version / twoTo32;
     numbers[first + at.from] = from;
@@ -158,13 +172,12 @@ export class Records {
   delete(key: Uint8Array, index: number, use: (record: Uint8Array) => void = () => {}): boolean {
     const slot = this.#slotOf(key, 0, key.length);
     if (slot < 0) return false;
-    use(recordAt(this.#pages, slot).record);
+    use(this.#recordAt(slot).record);
     this.#index.delete(slot, key, 0, key.length);
     this.#order.delete(slot, key);
     this.#free.push(slot);
-    const { slabs } = this.#ownPage(slot);
     this.#release(slot);
-    slabs[slot & slotMask] = undefined;
+    this.#ownPage(slot).numbers[firstOf(slot) + at.slab] = 0;
     this.changedAt = index;
     this.#compactSlabs();
     return true;
@@ -173,7 +186,7 @@ export class Records {
   /** Records from `key` on, in key order. Don't change anything while reading. */
   *from(key: string): Generator<KeyedRecord, void, undefined> {
     for (const slot of this.#order.slotsFrom(encodeText(key))) {
-      const { version, record } = recordAt(this.#pages, slot);
+      const { version, record } = this.#recordAt(slot);
       yield { key: recordKey(record), version, record };
     }
   }
@@ -184,11 +197,11 @@ export class Records {
     return slot !== undefined && this.#compare(slot, prefix, 0, prefix.length, prefix.length) === 0;
   }
 
-  /** All records as they are now, in key order, to be read once. Takes time in proportion to the pages. */
+  /** All records as they are now, in key order, to be read once. Takes time in proportion to the pages and slabs. */
   freeze(): Iterable<VersionedRecord> {
-    this.#slabs.share();
+    const slabs = this.#slabs.share();
     this.#generation += 1;
-    return recordsAt([...this.#pages], this.#order.freeze());
+    return recordsAt([...this.#pages], slabs, this.#order.freeze());
   }
 
   /** Keeps the records, as if the last change was at that index. No history reaches back beyond it. */
@@ -217,7 +230,7 @@ export class Records {
     let before: string | undefined;
     for (const slot of this.#order.slotsFrom(emptyBytes)) {
       count += 1;
-      const { record } = recordAt(this.#pages, slot);
+      const { record } = this.#recordAt(slot);
       const end = keyEnd(record);
       assert(before === undefined || before < recordKey(record), "keys rise");
       before = recordKey(record);
@@ -228,7 +241,7 @@ export class Records {
 
   #find(bytes: Uint8Array, from: number, to: number): VersionedRecord | undefined {
     const slot = this.#slotOf(bytes, from, to);
-    return slot < 0 ? undefined : recordAt(this.#pages, slot);
+    return slot < 0 ? undefined : this.#recordAt(slot);
   }
 
   /** -1 if there is none. */
@@ -240,16 +253,16 @@ export class Records {
   }
 
   #isKeyOf(slot: number, bytes: Uint8Array, from: number, to: number): boolean {
-    const { numbers, slabs } = this.#pages[slot >> pageBits]!;
-    const slab = slabs[slot & slotMask]!.bytes;
+    const { numbers } = this.#pages[slot >> pageBits]!;
+    const slab = this.#slabs.byId[numbers[firstOf(slot) + at.slab]!]!.bytes;
     const start = numbers[firstOf(slot) + at.from]!;
     return readUint16(slab, start) === to - from && hasAt(slab, start + keyStart, bytes, from, to);
   }
 
   /** Compares the slot's key, or its first `bytesMax`, with `bytes[from … to)`. */
   #compare(slot: number, bytes: Uint8Array, from: number, to: number, bytesMax = 0xffff): number {
-    const { numbers, slabs } = this.#pages[slot >> pageBits]!;
-    const slab = slabs[slot & slotMask]!.bytes;
+    const { numbers } = this.#pages[slot >> pageBits]!;
+    const slab = this.#slabs.byId[numbers[firstOf(slot) + at.slab]!]!.bytes;
     const record = numbers[firstOf(slot) + at.from]!;
     const start = record + keyStart;
     return compareKeys(slab, start, start + Math.min(readUint16(slab, record), bytesMax), bytes, from, to);
@@ -270,7 +283,6 @@ export class Records {
     if (page?.generation === this.#generation) return page;
     const own = {
       numbers: page?.numbers.slice() ?? new Int32Array(pageSlots * numbersPerSlot),
-      slabs: page?.slabs.slice() ?? [],
       generation: this.#generation,
     };
     assert(number <= this.#pages.length, "pages are added one by one");
@@ -280,7 +292,7 @@ export class Records {
 
   /** Removes the slot's record from the sum and releases its bytes. */
   #release(slot: number): void {
-    const { numbers, slabs } = this.#pages[slot >> pageBits]!;
+    const { numbers } = this.#pages[slot >> pageBits]!;
     const first = firstOf(slot);
     const hash = this.#hash;
     hash.a = numbers[first + at.a]!;
@@ -288,7 +300,7 @@ export class Records {
     hash.c = numbers[first + at.c]!;
     hash.d = numbers[first + at.d]!;
     this.sum.subtract(hash);
-    this.#slabs.release(slabs[slot & slotMask]!, numbers[first + at.byteLength]!);
+    this.#slabs.release(this.#slabAt(slot)!, numbers[first + at.byteLength]!);
   }
 
   /** Moves records out of sparse slabs while too much memory is wasted. */
@@ -299,16 +311,20 @@ export class Records {
   }
 
   #slabAt(slot: number): Slab | undefined {
-    return this.#pages[slot >> pageBits]!.slabs[slot & slotMask];
+    return this.#slabs.byId[this.#pages[slot >> pageBits]!.numbers[firstOf(slot) + at.slab]!];
+  }
+
+  #recordAt(slot: number): VersionedRecord {
+    return recordAt(this.#pages, this.#slabs.byId, slot);
   }
 
   #move(slot: number, slab: Slab): void {
-    const { numbers, slabs } = this.#ownPage(slot);
+    const { numbers } = this.#ownPage(slot);
     const first = firstOf(slot);
-    const { record } = recordAt(this.#pages, slot);
+    const { record } = this.#recordAt(slot);
     const room = this.#slabs.roomFor(record.length);
     numbers[first + at.from] = room.add(slot, record);
-    slabs[slot & slotMask] = room;
+    numbers[first + at.slab] = room.id;
     this.#slabs.release(slab, record.length);
   }
 }
@@ -330,16 +346,13 @@ function* snapshotPieces(
   yield writer.finish();
 }
 
-/**
- * Reads the records of a snapshot. Throws `MalformedError`. Sizing the index in advance, sparing the pieces' copy, or storing ids of
- * slabs instead of references is no faster.
- */
+/** Reads the records of a snapshot. Throws `MalformedError`. Sparing the pieces' copy gains 3 % at most. */
 export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): Steps<Records> {
   const reader = new PieceReader(pieces);
   const head = new ByteReader(reader.take(headBytes));
   const changedAt = head.uint53();
   const size = head.uint53();
-  const records = new Records(hashKey);
+  const records = new Records(hashKey, Math.min(size, trustedCountMax));
   for (let count = 0; count < size; count++) {
     const entry = reader.find(entryHeadBytes);
     const version = readUint53(reader.bytes, entry);
@@ -357,9 +370,10 @@ export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): St
 
 function* recordsAt(
   pages: readonly Page[],
+  slabs: SlabsById,
   slots: Iterable<number>,
 ): Generator<VersionedRecord, void, undefined> {
-  for (const slot of slots) yield recordAt(pages, slot);
+  for (const slot of slots) yield recordAt(pages, slabs, slot);
 }
 
 /** Start of the slot's fields in its page. */
@@ -367,11 +381,11 @@ function firstOf(slot: number): number {
   return (slot & slotMask) * numbersPerSlot;
 }
 
-function recordAt(pages: readonly Page[], slot: number): VersionedRecord {
-  const { numbers, slabs } = pages[slot >> pageBits]!;
+function recordAt(pages: readonly Page[], slabs: SlabsById, slot: number): VersionedRecord {
+  const { numbers } = pages[slot >> pageBits]!;
   const first = firstOf(slot);
   const from = numbers[first + at.from]!;
-  const { bytes } = present(slabs[slot & slotMask], "a key's slot has its record");
+  const { bytes } = present(slabs[numbers[first + at.slab]!], "a key's slot has its record");
   return {
     version: joinWords(numbers[first + at.versionHigh]!, numbers[first + at.versionLow]! >>> 0),
     record: bytes.subarray(from, from + numbers[first + at.byteLength]!),

@@ -27,7 +27,12 @@ export class Slab {
   readonly view: DataView;
   /** When this slab was created. Slabs of earlier generations are shared with a snapshot. */
   readonly generation: number;
-  /** Only the first `#count` are valid. We keep the array's length, because emptying it would free its memory. */
+  /** Its place in `Slabs.byId`, while it is in use. */
+  id = 0;
+  /** The slots from `#runStart` up to `#runEnd`. Those of a snapshot and of new keys are consecutive, and need no list. */
+  #runStart = 0;
+  #runEnd = 0;
+  /** All other slots. Only the first `#count` are valid. We keep the array's length, because emptying it would free its memory. */
   readonly #slots: number[] = [];
   #count = 0;
   readonly #usage: Usage;
@@ -47,7 +52,9 @@ export class Slab {
 
   /** The owner's numbers of the strings stored here. Some may have been replaced since. */
   get slots(): readonly number[] {
-    return this.#slots.slice(0, this.#count);
+    const slots = this.#slots.slice(0, this.#count);
+    for (let slot = this.#runStart; slot < this.#runEnd; slot++) slots.push(slot);
+    return slots;
   }
 
   hasRoomFor(byteLength: number): boolean {
@@ -68,7 +75,9 @@ export class Slab {
   use(slot: number, byteLength: number): void {
     this.#used += byteLength;
     this.#usage.usedBytes += byteLength;
-    this.#slots[this.#count++] = slot;
+    if (this.#runStart === this.#runEnd) this.#runStart = this.#runEnd = slot;
+    if (slot === this.#runEnd) this.#runEnd += 1;
+    else this.#slots[this.#count++] = slot;
   }
 
   /** Marks bytes as unused, and returns how many are still used. */
@@ -83,16 +92,23 @@ export class Slab {
     assert(this.#used === 0, "nothing in a slab that is cleared is used");
     this.#filled = 0;
     this.#count = 0;
+    this.#runEnd = this.#runStart;
   }
 }
 
+/** Slabs by their ids. No slab has the id 0. */
+export type SlabsById = readonly (Slab | undefined)[];
+
 export class Slabs {
+  /** Owners store ids, because the garbage collector would have to follow a reference for each string. */
+  readonly byId: (Slab | undefined)[] = [undefined];
+  readonly #freeIds: number[] = [];
   #generation = 0;
   readonly #usage: Usage = { usedBytes: 0 };
-  /** The first slab has no room, so that an empty state takes no memory. */
-  #current = new Slab(new Uint8Array(0), 0, this.#usage);
   /** Bytes of the current slab and of all others that are in use. */
   heldBytes: number = 0;
+  /** The first slab has no room, so that an empty state takes no memory. */
+  #current = this.#hold(new Slab(new Uint8Array(0), 0, this.#usage));
   /**
    * Slabs that are at most a quarter used, except for the current one. An array and not a `Set`: with many changes, a
    * `Set` keeps allocating new tables, and an old one that the collector has promoted keeps all later ones alive.
@@ -101,17 +117,16 @@ export class Slabs {
   /** Empty slabs of the current generation. */
   #spares: Slab[] = [];
 
-  /** Starts a new generation: a snapshot now reads the existing slabs, so they must not be reused. */
-  share(): void {
+  /** Starts a new generation: a snapshot now reads the existing slabs, so they must not be reused. Their ids may be. */
+  share(): SlabsById {
     this.#generation += 1;
     this.#spares = [];
+    return [...this.byId];
   }
 
   roomFor(byteLength: number): Slab {
-    if (byteLength > packedBytesMax) {
-      this.heldBytes += byteLength;
-      return new Slab(new Uint8Array(byteLength), this.#generation, this.#usage);
-    }
+    if (byteLength > packedBytesMax)
+      return this.#hold(new Slab(new Uint8Array(byteLength), this.#generation, this.#usage));
     if (!this.#current.hasRoomFor(byteLength))
       this.#continueIn(
         this.#spares.pop() ?? new Slab(new Uint8Array(slabBytes), this.#generation, this.#usage),
@@ -128,10 +143,16 @@ export class Slabs {
 
   #continueIn(slab: Slab): void {
     const full = this.#current;
-    this.heldBytes += slab.bytes.length;
-    this.#current = slab;
+    this.#current = this.#hold(slab);
     // The full slab may be sparse or empty already.
     this.release(full, 0);
+  }
+
+  #hold(slab: Slab): Slab {
+    this.heldBytes += slab.bytes.length;
+    slab.id = this.#freeIds.pop() ?? this.byId.length;
+    this.byId[slab.id] = slab;
+    return slab;
   }
 
   release(slab: Slab, byteLength: number): void {
@@ -154,6 +175,8 @@ export class Slabs {
 
   #recycle(slab: Slab): void {
     this.heldBytes -= slab.bytes.length;
+    this.byId[slab.id] = undefined;
+    this.#freeIds.push(slab.id);
     if (slab.sparseAt >= 0) this.#removeSparse(slab);
     const isReusable = slab.bytes.length === slabBytes && slab.generation === this.#generation;
     if (!isReusable || this.#spares.length >= sparesMax) return;
