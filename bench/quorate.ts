@@ -29,8 +29,8 @@ export interface QuorateCluster {
   /** Waits until all answer and one leads; gives that one. */
   whole(): Promise<number>;
   kill(agent: number): void;
-  /** In good order; resolves once it is gone. */
-  end(agent: number): Promise<void>;
+  /** In good order by default; resolves once it is gone. */
+  end(agent: number, signal?: NodeJS.Signals): Promise<void>;
   restart(agent: number): void;
   stop(): Promise<void>;
 }
@@ -149,9 +149,9 @@ export async function startQuorate(
     leader,
     whole,
     kill: (agent) => void children[agent]?.kill("SIGKILL"),
-    end: async (agent) => {
+    end: async (agent, signal = "SIGTERM") => {
       const child = children[agent];
-      if (child !== undefined) await endProcess(child, "SIGTERM");
+      if (child !== undefined) await endProcess(child, signal);
     },
     restart: (agent) => {
       children[agent] = start(agent);

@@ -1,6 +1,5 @@
 /** What people feel: a command's start, and the restart of an agent with a large state. */
 import { execFileSync } from "node:child_process";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { connect } from "../dist/index.js";
@@ -29,21 +28,23 @@ export async function benchRestart(
       while (next < keys) await map.put(`key/${next++}`, value, patient);
     };
     await Promise.all(Array.from({ length: callers }, fill));
-    const restartMs = async (): Promise<number> => {
+    const restarts = async (signal: NodeJS.Signals): Promise<{ cpuMs: number; stopMsMax: number }> => {
       const cpu: number[] = [];
+      let stopMsMax = 0;
       for (let repeat = 0; repeat < repeats; repeat++) {
-        progress(`restart: ${repeat + 1}/${repeats}`);
-        await cluster.end(0);
+        progress(`restart: ${signal}, ${repeat + 1}/${repeats}`);
+        const askedMs = performance.now();
+        await cluster.end(0, signal);
+        stopMsMax = Math.max(stopMsMax, Math.round(performance.now() - askedMs));
         cluster.restart(0);
         await map.get(`key/${keys - 1}`, patient);
         cpu.push(1000 * (readProcessCost(cluster.pids[0]!)?.cpuSeconds ?? Number.NaN));
       }
-      return Math.round(median(cpu));
+      return { cpuMs: Math.round(median(cpu)), stopMsMax };
     };
-    const afterLoadMs = await restartMs();
-    progress("restart: half a minute without writes");
-    await sleep(30_000);
-    const afterRestMs = await restartMs();
+    // In this order: the first stop in good order takes a snapshot, which leaves no log to replay.
+    const killed = await restarts("SIGKILL");
+    const stopped = await restarts("SIGTERM");
     const get = [command, "get", "key/1", "--agent", cluster.addresses[0]!];
     const turns = Array.from({ length: 21 }, () => ({
       node: msOf(["-e", ""]),
@@ -57,8 +58,9 @@ export async function benchRestart(
         what: "quorate get without its code cache",
         ms: Math.round(median(turns.map(({ uncached }) => uncached))),
       },
-      { what: "CPU until an agent with a million keys answers", ms: afterLoadMs },
-      { what: "the same, if it had half a minute without writes", ms: afterRestMs },
+      { what: "CPU until an agent with a million keys answers, after kill -9", ms: killed.cpuMs },
+      { what: "the same after a stop in good order", ms: stopped.cpuMs },
+      { what: "the longest of these stops", ms: stopped.stopMsMax },
     ];
   } finally {
     await cluster.stop();

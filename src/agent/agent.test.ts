@@ -80,6 +80,15 @@ describe("one agent", () => {
     expect(values.at(-1)).toBe("d");
   });
 
+  test("finishes a snapshot before it stops, and starts from it", async () => {
+    const options = { dataDir: folderFor("agent_1"), groups: [{ ...alone, snapshotLogBytes: 100_000 }] };
+    const agent = await startAlone(options);
+    const session = await new TestSession(agent.gateway("main")).open();
+    const last = await session.decide("x".repeat(100_000));
+    await agent.close();
+    expect((await startAlone(options)).hub("main")?.status()?.base?.index).toBe(last);
+  });
+
   test("removes its socket and frees its port on close, and may be closed twice", async () => {
     const dataDir = folderFor("agent_1");
     const agent = await startAlone({ dataDir });

@@ -373,6 +373,9 @@ export class AgentRuntime {
   /** Hands over leadership before shutting down. */
   async #leave(): Promise<void> {
     this.#reconfiguration.stopRepairs();
+    const snapshots = this.#hosting.hurrySnapshots();
+    // Hand over now, in case we are killed while we wait, and again below, because a priority may bring leadership back.
+    if (snapshots !== undefined) await Promise.all([snapshots, this.#hosting.handOver()]);
     this.#checked.folder.watch(() => {});
     this.#peers.stopAsking();
     await Promise.all([this.#hosting.handOver(), this.#gossip?.leave()]);

@@ -499,6 +499,11 @@ export class GroupHub implements GroupObserver {
     return this.#backups.open(hosted, at, done);
   }
 
+  /** See `HostedGroup.hurrySnapshot`. */
+  hurrySnapshot(done: () => void): boolean {
+    return this.#hosted?.hurrySnapshot?.(done) === true;
+  }
+
   status(): GroupStatus | undefined {
     return this.#hosted === undefined || this.#closed
       ? undefined

@@ -1,8 +1,9 @@
 /** What the users of a group hear of its links, and what closing logs. Agents in this process, on a network that the test cuts. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ManualTime } from "../../test/support/manual-time.ts";
 import { until } from "../../test/support/runtime.ts";
 import { agentId, type Micros } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 import { beginJournal } from "../journal/begin.ts";
 import { MemoryDisk } from "../journal/memory-disk.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
@@ -44,10 +45,7 @@ test("a follower interrupts its users when the link to the leader is back", asyn
   expect(listener.log).toContain("interrupted");
 });
 
-test.each([
-  { syncMs: 10, warnings: 0 },
-  { syncMs: 5000, warnings: 1 },
-])("closing says so if it waits for the disk: $syncMs ms", async ({ syncMs, warnings }) => {
+function hostingAlone(syncMs: number): { time: ManualTime; hosting: Hosting; warned: string[] } {
   const time = new ManualTime();
   const self = agentId("a");
   const journalId = new Uint8Array(16);
@@ -66,10 +64,42 @@ test.each([
     network: (events) => new MemoryNetwork().join(self, time, events),
     onFatal: (error) => expect.unreachable(error.message),
   });
-  hosting.host({ name: "main", mechanism: "raft", members: [self] });
+  return { time, hosting, warned };
+}
+
+test.each([
+  { syncMs: 10, warnings: 0 },
+  { syncMs: 5000, warnings: 1 },
+])("closing says so if it waits for the disk: $syncMs ms", async ({ syncMs, warnings }) => {
+  const { time, hosting, warned } = hostingAlone(syncMs);
+  hosting.host({ name: "main", mechanism: "raft", members: ["a"] });
   time.pass(1);
   const closed = hosting.close();
   time.pass(20_000);
   await closed;
   expect(warned.filter((line) => line.includes("its disk"))).toHaveLength(warnings);
+});
+
+test.each([
+  { takeMs: [100, undefined, 300], waitMs: 300 },
+  { takeMs: [100, 60_000], waitMs: limits.lastSnapshotMsMax },
+])("a stop waits for the snapshots of all groups, within a limit: $takeMs", async ({ takeMs, waitMs }) => {
+  const { time, hosting } = hostingAlone(1);
+  expect(hosting.hurrySnapshots()).toBeUndefined();
+  for (const [at, ms] of takeMs.entries()) {
+    const hub = hosting.host({ name: `group${at}`, mechanism: "raft", members: ["a"] });
+    if (ms === undefined) continue;
+    vi.spyOn(hub, "hurrySnapshot").mockImplementation((done) => {
+      time.at((time.monotonic() + ms * 1000) as Micros, done);
+      return true;
+    });
+  }
+  const ended = vi.fn<() => void>();
+  void hosting.hurrySnapshots()?.then(ended);
+  time.pass(waitMs - 1);
+  await turn();
+  expect(ended).not.toHaveBeenCalled();
+  time.pass(1);
+  await turn();
+  expect(ended).toHaveBeenCalledOnce();
 });

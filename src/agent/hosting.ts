@@ -176,6 +176,25 @@ export class Hosting {
     );
   }
 
+  /**
+   * Before a stop: takes the snapshots that heavy writes have put off, so that the next start has little to replay. The groups go
+   * on serving. Undefined if no group needs one.
+   */
+  hurrySnapshots(): Promise<void> | undefined {
+    let left = 0;
+    let end = (): void => {};
+    for (const hub of this.#hubs.values()) if (hub.hurrySnapshot(() => --left === 0 && end())) left += 1;
+    if (left === 0) return undefined;
+    this.#log.info("this agent takes a snapshot before it stops, so that it starts faster");
+    return new Promise((resolve) => {
+      const cancel = this.#after(limits.lastSnapshotMsMax, resolve);
+      end = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+
   /** Ends every group at once, for example because the disk failed: nothing more is acknowledged. */
   fail(error: Error): void {
     if (this.#hasFailed) return;

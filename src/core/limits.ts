@@ -326,6 +326,8 @@ const declared = {
   agentAnswersBytesMax: 268_435_456, // 256 MiB
   /** agent: How long a stopping agent waits for others to take over its leaderships. */
   handOverMsMax: 500,
+  /** agent: How long a stopping agent waits for snapshots that shorten its next start. */
+  lastSnapshotMsMax: 4000,
   /** A client that we stopped reading is read again after this long without an answer: it may report a lost one. */
   clientPausedMsMax: 1000,
   /** Answers batched into one frame. */

@@ -210,6 +210,10 @@ export class GroupRunner implements HostedGroup, Timed {
     else this.#snapshots.take(done);
   }
 
+  hurrySnapshot(done: () => void): boolean {
+    return !this.isClosed && this.#snapshots.hurry(done);
+  }
+
   readSnapshot(index: LogIndex): SnapshotFound {
     return this.isClosed ? { kind: "missing" } : this.#snapshots.read(index);
   }

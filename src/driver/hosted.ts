@@ -230,6 +230,11 @@ export interface HostedGroup {
    * PBFT members take snapshots only at agreed checkpoints, so `done` waits for the next one: in an idle group, until it closes.
    */
   takeSnapshot(done: (taken: SnapshotTaken) => void): void;
+  /**
+   * For a host that is about to stop, with `snapshotsEarly`: takes the snapshot that heavy writes have put off, or waits for the one in
+   * progress. False: there is neither. Otherwise calls `done` once, asynchronously, also if the snapshot fails.
+   */
+  hurrySnapshot?(done: () => void): boolean;
   /** A snapshot that was taken or received here, while it is still needed here. The caller must close it. The group replaces one that it can't open. */
   readSnapshot(index: LogIndex): SnapshotFound;
   /** A reader has found a piece of that snapshot damaged, so the group takes a new one. */

@@ -86,6 +86,36 @@ describe("a snapshot", () => {
     expect(world.core.base?.index).toBe(40);
   });
 
+  it.each([
+    { snapshotsEarly: true, last: 40, base: 40 },
+    { snapshotsEarly: true, last: 30, base: 10 },
+    { snapshotsEarly: false, last: 40, base: 10 },
+  ])("D30: that writes have put off is taken before a stop: %o", ({ snapshotsEarly, last, base }) => {
+    const world = worldOf({ snapshotsEarly });
+    world.state.contents = new Uint8Array(100 * entryBytes);
+    world.apply(10);
+    world.apply(last);
+    const basesWhenDone: unknown[] = [];
+    const waits = world.group.hurrySnapshot?.(() => basesWhenDone.push(world.core.base?.index));
+    world.settle();
+    expect(world.core.base?.index).toBe(base);
+    expect([waits, basesWhenDone]).toEqual(base === last ? [true, [last]] : [false, []]);
+  });
+
+  it("D30: that is being written is the only one that a stop waits for", () => {
+    const world = worldOf({ snapshotsEarly: true });
+    for (const run of [runOf(1, 10), runOf(11, 12)]) {
+      world.core.onReceive = (_, out) => out.commits.push({ run, digestAfter: false });
+      world.say("commit");
+      world.turn();
+    }
+    expect(world.files()).toEqual([file(10, "temporary")]);
+    const basesWhenDone: unknown[] = [];
+    expect(world.group.hurrySnapshot?.(() => basesWhenDone.push(world.core.base?.index))).toBe(true);
+    world.settle();
+    expect([basesWhenDone, world.files()]).toEqual([[10], [file(10)]]);
+  });
+
   it("D30: waits until the log of an earlier life is applied", () => {
     const world = new World({ snapshotLogBytes: 10 * entryBytes });
     const { hosting } = world;

@@ -49,7 +49,7 @@ interface Hashing {
 }
 
 interface TakeRequest {
-  /** The applied index at the time of the request. */
+  /** The snapshot must reach this index. */
   readonly index: LogIndex;
   readonly done: (taken: SnapshotTaken) => void;
 }
@@ -149,6 +149,18 @@ export class GroupSnapshots {
   take(done: (taken: SnapshotTaken) => void): void {
     this.#requests.push({ index: this.#group.applied, done });
     this.#group.touch();
+  }
+
+  /** See `HostedGroup.hurrySnapshot`. */
+  hurry(done: () => void): boolean {
+    const { core, options } = this.#group;
+    if (options.snapshotsEarly !== true || core.snapshotDue !== undefined) return false;
+    this.#earlyFrom = 0;
+    if (this.#taking === undefined && !this.#isDue()) return false;
+    // Any snapshot behind the base will do, so one in progress is not followed by another.
+    this.#requests.push({ index: (this.#base + 1) as LogIndex, done });
+    this.#group.touch();
+    return true;
   }
 
   /** The state was replaced by the base snapshot. */
