@@ -1,7 +1,8 @@
+import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { decidedValues, TestSession } from "../../test/support/commands.ts";
 import { failure, freePort, Notes, temporaryFolder, until } from "../../test/support/runtime.ts";
 import type { AgentId } from "../core/ids.ts";
@@ -87,6 +88,18 @@ describe("one agent", () => {
     const last = await session.decide("x".repeat(100_000));
     await agent.close();
     expect((await startAlone(options)).hub("main")?.status()?.base?.index).toBe(last);
+  });
+
+  test("stops without its last snapshot once the caller gives up", async () => {
+    const agent = await startAlone();
+    using _ = vi.spyOn(Hosting.prototype, "hurrySnapshots").mockReturnValue(new Promise(() => {}));
+    const giveUp = new AbortController();
+    const closed = agent.close(once(giveUp.signal, "abort").then(() => {}));
+    const session = await new TestSession((await clientOf([agent.address])).gateway("main")).open();
+    await session.decide("it serves while it waits");
+    giveUp.abort();
+    await closed;
+    expect(existsSync(agent.socketPath)).toBe(false);
   });
 
   test("removes its socket and frees its port on close, and may be closed twice", async () => {

@@ -364,18 +364,22 @@ export class AgentRuntime {
     };
   }
 
-  /** Ends everything: when it resolves, no socket, file, timer or lock is left. Idempotent. */
-  async close(): Promise<void> {
-    this.#closing ??= this.#leave();
+  /**
+   * Ends everything: when it resolves, no socket, file, timer or lock is left. Idempotent. Once `giveUp` resolves, it stops waiting for a
+   * last snapshot.
+   */
+  async close(giveUp?: Promise<void>): Promise<void> {
+    this.#closing ??= this.#leave(giveUp);
     return this.#closing;
   }
 
   /** Hands over leadership before shutting down. */
-  async #leave(): Promise<void> {
+  async #leave(giveUp: Promise<void> | undefined): Promise<void> {
     this.#reconfiguration.stopRepairs();
     const snapshots = this.#hosting.hurrySnapshots();
     // Hand over now, in case we are killed while we wait, and again below, because a priority may bring leadership back.
-    if (snapshots !== undefined) await Promise.all([snapshots, this.#hosting.handOver()]);
+    if (snapshots !== undefined)
+      await Promise.all([Promise.race([snapshots, giveUp ?? snapshots]), this.#hosting.handOver()]);
     this.#checked.folder.watch(() => {});
     this.#peers.stopAsking();
     await Promise.all([this.#hosting.handOver(), this.#gossip?.leave()]);

@@ -90,17 +90,21 @@ describe("a snapshot", () => {
     { snapshotsEarly: true, last: 40, base: 40 },
     { snapshotsEarly: true, last: 30, base: 10 },
     { snapshotsEarly: false, last: 40, base: 10 },
-  ])("D30: that writes have put off is taken before a stop: %o", ({ snapshotsEarly, last, base }) => {
-    const world = worldOf({ snapshotsEarly });
-    world.state.contents = new Uint8Array(100 * entryBytes);
-    world.apply(10);
-    world.apply(last);
-    const basesWhenDone: unknown[] = [];
-    const waits = world.group.hurrySnapshot?.(() => basesWhenDone.push(world.core.base?.index));
-    world.settle();
-    expect(world.core.base?.index).toBe(base);
-    expect([waits, basesWhenDone]).toEqual(base === last ? [true, [last]] : [false, []]);
-  });
+  ])(
+    "D30: that writes or a peer have put off is taken before a stop: %o",
+    ({ snapshotsEarly, last, base }) => {
+      const world = worldOf({ snapshotsEarly });
+      Object.assign(world.core, { reported: { peers: [{ id: peer, matched: 9 }] } });
+      world.state.contents = new Uint8Array(100 * entryBytes);
+      world.apply(10);
+      world.apply(last);
+      const basesWhenDone: unknown[] = [];
+      const waits = world.group.hurrySnapshot?.(() => basesWhenDone.push(world.core.base?.index));
+      world.settle();
+      expect(world.core.base?.index).toBe(base);
+      expect([waits, basesWhenDone]).toEqual(base === last ? [true, [last]] : [false, []]);
+    },
+  );
 
   it("D30: that is being written is the only one that a stop waits for", () => {
     const world = worldOf({ snapshotsEarly: true });
@@ -251,7 +255,8 @@ describe("a snapshot that can't be taken", () => {
 
   it("D30: because its sync hangs, is not reported any more once that ends, also if a newer one has arrived", () => {
     const held: (() => void)[] = [];
-    const world = worldOf({ snapshots: new MemoryDisk({ soon: (task) => held.push(task) }) });
+    const snapshots = new MemoryDisk({ soon: (task) => held.push(task) });
+    const world = worldOf({ snapshots, snapshotsEarly: true });
     world.apply(10);
     const own = held.splice(0);
     const source = sender(20);
@@ -264,6 +269,8 @@ describe("a snapshot that can't be taken", () => {
     world.core.onTaken = () => {};
     for (const at of [10_000_000, 20_000_000]) world.advance(at);
     expect([world.core.base?.index, world.group.status().snapshotFailure]).toEqual([20, expect.any(String)]);
+    const stopWaits = world.group.hurrySnapshot?.(() => {});
+    expect(stopWaits, "no stop waits for the outdated one").toBe(false);
     held.push(...own);
     for (const task of held) task();
     world.settle();

@@ -155,8 +155,8 @@ export class GroupSnapshots {
   hurry(done: () => void): boolean {
     const { core, options } = this.#group;
     if (options.snapshotsEarly !== true || core.snapshotDue !== undefined) return false;
-    this.#earlyFrom = 0;
-    if (this.#taking === undefined && !this.#isDue()) return false;
+    const isTaking = (this.#taking?.index ?? 0) > this.#base;
+    if (!isTaking && !this.#isDue("stops")) return false;
     // Any snapshot behind the base will do, so one in progress is not followed by another.
     this.#requests.push({ index: (this.#base + 1) as LogIndex, done });
     this.#group.touch();
@@ -214,7 +214,8 @@ export class GroupSnapshots {
     this.#earlyFrom = host.now.monotonic + waitMicros;
   }
 
-  #isDue(): boolean {
+  /** An agent that stops waits neither for slower writes nor for peers: the stop ends their transfers anyway. */
+  #isDue(agent: "goesOn" | "stops" = "goesOn"): boolean {
     const { core, applying, options, host } = this.#group;
     if (this.#taking !== undefined || this.#group.isRestoring || applying.applied <= this.#base) return false;
     const isPaused = host.now.monotonic < this.#pausedUntil;
@@ -229,9 +230,8 @@ export class GroupSnapshots {
     const bytes = applying.appliedBytes - this.#appliedBytes;
     const baseBytes = core.base?.byteLength ?? 0;
     if (bytes >= Math.max(snapshotLogBytes, baseBytes) * this.#delayFactor) return true;
-    return (
-      bytes >= Math.max(snapshotLogBytes, baseBytes * earlyShare) * this.#delayFactor && this.#mayTakeEarly()
-    );
+    if (bytes < Math.max(snapshotLogBytes, baseBytes * earlyShare) * this.#delayFactor) return false;
+    return agent === "stops" || this.#mayTakeEarly();
   }
 
   /** Not while a peer is behind the base: it may have received a part of it, and would have to start again. */

@@ -183,7 +183,8 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
     await untilInterrupted(context.interrupts);
   };
   await Promise.race([untilInterrupted(ending.signal), untilAsked()]);
-  await agent.close();
+  // Without our parent, we stop at once: its user may start it again, and needs our folder.
+  await agent.close(parent.lost);
   if (fatal !== undefined) throw fatal;
   logger.info(`agent ${id} has stopped`);
   return exitCodes.ok;
@@ -275,15 +276,20 @@ class Parent {
   readonly isOurs: boolean = process.connected === true && process.env[parentVariable] !== undefined;
   /** `stop` also if its channel closes, or at an interrupt if it is not ours. */
   readonly lastWord: Promise<"stop" | "letGo">;
+  /** Resolves if its channel closes before it has let us go. */
+  readonly lost: Promise<void>;
+  #hasLetGo = false;
 
   constructor(interrupts: AbortSignal) {
+    this.lost = new Promise((resolve) => process.once("disconnect", () => this.#hasLetGo || resolve()));
     this.lastWord = new Promise((resolve) => {
       if (!this.isOurs) void untilInterrupted(interrupts).then(() => resolve("stop"));
-      process.once("disconnect", () => resolve("stop"));
+      void this.lost.then(() => resolve("stop"));
       process.on("message", (message: unknown) => {
         const request = requestIn(message);
         if (request !== "stop" && request !== "letGo") return;
         resolve(request);
+        this.#hasLetGo ||= request === "letGo";
         // The channel stays open: while the parent runs, it still hears of a failure.
         if (request === "letGo") void this.tell({ kind: "stays" });
       });

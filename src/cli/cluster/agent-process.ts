@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
 
+import { limits } from "../../core/limits.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
 import { answerTimer, type Timer } from "../../platform/timer.ts";
 import { CommandFailure, type Failure, failureFrom, isDataLoss, refusal } from "../failure.ts";
@@ -59,8 +60,8 @@ export function requestIn(message: unknown): ParentRequest | undefined {
  * 13 MB. `MALLOC_ARENA_MAX=1` in the environment saves 13 MB.
  */
 export const agentNodeFlags: readonly string[] = ["--max-semi-space-size=4"];
-/** After this time, an agent that was asked to stop is killed. */
-const stopMsMax = 5000;
+/** After this time, an agent that was asked to stop is killed. It may take a snapshot first. `quorate down` kills us after 8 s. */
+const stopMsMax = limits.lastSnapshotMsMax + 3000;
 /** An agent that does not report within this time is killed. Node starts in a fraction of it, even on a busy machine. */
 const silentMsMax = 30_000;
 /** Only Linux has it. */
