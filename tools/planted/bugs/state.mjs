@@ -18,6 +18,16 @@ export const stateBugs = [
   },
   {
     pitfall: 17,
+    bug: "a snapshot looks for its records under ids that were given out again",
+    file: "src/state/slabs.ts",
+    text: "return [...this.byId];",
+    becomes: "return this.byId;",
+    unseen: "it takes 16 KB of changes while one snapshot is taken",
+    test: "src/state/records.test.ts",
+    title: "S10: stay in order while thousands come and go, also in frozen views and after a restore",
+  },
+  {
+    pitfall: 17,
     bug: "memory that a snapshot still reads is used again",
     file: "src/state/slabs.ts",
     text: " && slab.generation === this.#generation",
