@@ -157,7 +157,7 @@ export class GroupSnapshots {
     if (options.snapshotsEarly !== true || core.snapshotDue !== undefined) return false;
     const isTaking = (this.#taking?.index ?? 0) > this.#base;
     if (!isTaking && !this.#isDue("stops")) return false;
-    // Any snapshot behind the base will do, so one in progress is not followed by another.
+    // Any snapshot newer than the base will do, so one in progress is not followed by another.
     this.#requests.push({ index: (this.#base + 1) as LogIndex, done });
     this.#group.touch();
     return true;
