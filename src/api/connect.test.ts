@@ -1,4 +1,5 @@
-/** Goal: a stall does not make `connect` fail. Method: an agent with real sockets, and fake timers that fire before it can answer. */
+/** How `connect` reaches an agent with real sockets. For stalls, fake timers fire before the agent can answer. */
+import { Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { fakeCluster } from "../../test/support/fake-agent.ts";
 import { limits } from "../core/limits.ts";
@@ -26,4 +27,14 @@ test.each([
   for (let turn = 0; turn < 2; turn++) await new Promise(setImmediate);
   vi.advanceTimersByTime(retryDelayMs.backOffMin * 2);
   expect(await result).toBe("connected");
+});
+
+test("the first group uses the connection that has found the agent", async () => {
+  const { agents, groups } = await fakeCluster(1);
+  groups[0]!.lead("leader", "agent_1");
+  using dialled = vi.spyOn(Socket.prototype, "connect");
+  await using host = await connect({ agents: [agents[0]!.address] });
+  const group = host.group();
+  await expect.poll(() => group.status().leader).toBe("agent_1");
+  expect(dialled).toHaveBeenCalledOnce();
 });

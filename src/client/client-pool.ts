@@ -305,8 +305,8 @@ export class ClientPool {
       const settle = (action: () => void): void => {
         timer.clear();
         action();
-        // Deferred, so that the caller can reuse the link.
-        setImmediate(stop);
+        // Keep the link for two turns: the caller's gateway looks for one in the next, and would otherwise dial again.
+        setImmediate(() => setImmediate(stop));
       };
       const fail = (error: QuorateError): void => settle(() => reject(error));
       const dialledAtMs = performance.now();
