@@ -22,7 +22,6 @@ export const stateBugs = [
     file: "src/state/slabs.ts",
     text: "return [...this.byId];",
     becomes: "return this.byId;",
-    unseen: "it takes 16 KB of changes while one snapshot is taken",
     test: "src/state/records.test.ts",
     title: "S10: stay in order while thousands come and go, also in frozen views and after a restore",
   },
