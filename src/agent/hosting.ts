@@ -185,7 +185,7 @@ export class Hosting {
     let end = (): void => {};
     for (const hub of this.#hubs.values()) if (hub.hurrySnapshot(() => --left === 0 && end())) left += 1;
     if (left === 0) return undefined;
-    this.#log.info("this agent takes a snapshot before it stops, so that it starts faster");
+    this.#log.info("this agent begins a snapshot before it stops, so that it starts faster");
     return new Promise((resolve) => {
       const cancel = this.#after(limits.lastSnapshotMsMax, resolve);
       end = () => {
