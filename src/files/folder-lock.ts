@@ -30,7 +30,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { open } from "node:fs/promises";
+import fsAsync from "node:fs/promises";
 import { hostname } from "node:os";
 import { basename, join, resolve as absolute } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -177,7 +177,7 @@ export class FolderLock {
     if (this.#isRewriting) return;
     this.#isRewriting = true;
     try {
-      await using file = await open(ownerPath(this.#folder, this.#number), "r+");
+      await using file = await fsAsync.open(ownerPath(this.#folder, this.#number), "r+");
       this.#firstByte = this.#firstByte === " " ? "\t" : " ";
       await file.write(this.#firstByte, 0);
     } catch {

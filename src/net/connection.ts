@@ -6,7 +6,7 @@
  * Reading with `onread` would gain 1 to 4 %, but each chunk would need a copy.
  */
 import type { Socket } from "node:net";
-import { TLSSocket } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import { MalformedError, QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { encodeFrame, type Frame } from "./frame.ts";
@@ -284,7 +284,7 @@ export class Connection {
     this.#wroteAtMs = performance.now();
     const socket = this.#socket;
     const chunks = pieces.length === 1 ? pieces : gather(pieces);
-    const written = socket instanceof TLSSocket ? this.#written : undefined;
+    const written = isSecure(socket) ? this.#written : undefined;
     if (chunks.length === 1) {
       socket.write(chunks[0] as Uint8Array, written);
       return;
@@ -293,6 +293,11 @@ export class Connection {
     for (const chunk of chunks) socket.write(chunk, written);
     socket.uncork();
   }
+}
+
+/** Unlike `instanceof`, this does not need `node:tls`, which most commands never load. */
+export function isSecure(socket: Socket): socket is TLSSocket {
+  return "encrypted" in socket;
 }
 
 /** Concatenates adjacent small pieces. Large ones are not copied. */

@@ -1,13 +1,13 @@
 /** Opens a connection to an agent and says hello: for agents and clients. */
 import { connect, Socket } from "node:net";
-import { connect as connectSecurely, TLSSocket } from "node:tls";
+import tls from "node:tls";
 import { equalBytes } from "../core/bytes.ts";
 import { MalformedError, notDone, QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { wireVersionMax, wireVersionMin, type WireVersion } from "../core/wire-version.ts";
 import { denied, isDenial } from "../files/access.ts";
 import { beyondReach, formatAddress, isWithinReach, type HostPort } from "../platform/address.ts";
-import { Connection, type ConnectionHandler, type FrameSource } from "./connection.ts";
+import { Connection, isSecure, type ConnectionHandler, type FrameSource } from "./connection.ts";
 import { encodeFrame, type Frame } from "./frame.ts";
 import {
   decodeRefuse,
@@ -80,8 +80,8 @@ export function dial(options: DialOptions): Connection {
     const why = explainSocketError(to, socket, error);
     if (why !== undefined) fail(why);
   });
-  if (typeof to !== "string" && !(socket instanceof TLSSocket)) keepWithinReach(socket, to, fail);
-  if (socket instanceof TLSSocket) socket.once("secureConnect", greet);
+  if (typeof to !== "string" && !isSecure(socket)) keepWithinReach(socket, to, fail);
+  if (isSecure(socket)) socket.once("secureConnect", greet);
   else greet();
   return connection;
 }
@@ -99,7 +99,7 @@ function explainSocketError(
   }
   // The socket belongs to another user's agent.
   if (typeof to === "string") return isDenial(error) ? denied(to, error) : undefined;
-  return socket instanceof TLSSocket ? explainTlsError(target(to), error) : undefined;
+  return isSecure(socket) ? explainTlsError(target(to), error) : undefined;
 }
 
 /** Without keys we dial only this machine. Any name may resolve to a remote address, so we check the lookup too. */
@@ -131,7 +131,7 @@ function socketTo(to: string | HostPort, credentials: Credentials | undefined): 
   const checkServerIdentity = (): undefined => undefined;
   // We set this explicitly. Otherwise NODE_TLS_REJECT_UNAUTHORIZED, set for another purpose, would turn the check off.
   const rejectUnauthorized = true;
-  return connectSecurely({
+  return tls.connect({
     host,
     port,
     lookup: lookUp,
@@ -196,7 +196,7 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
   }
   if (frame.kind !== "welcome") throw new MalformedError("the first frame is not a welcome");
   const welcome = decodeWelcome(frame.head);
-  const party = socket instanceof TLSSocket ? partyAt(socket) : undefined;
+  const party = isSecure(socket) ? partyAt(socket) : undefined;
   if (party !== undefined && party.name !== welcome.agent) {
     throw foreign(to, `it says that it is ${welcome.agent}, with a certificate of ${party.name}`);
   }

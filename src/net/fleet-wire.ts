@@ -5,7 +5,8 @@ import { decodeJson, type Json } from "../core/json.ts";
 import { limits } from "../core/limits.ts";
 import { encodeText } from "../core/text.ts";
 import type { Layout } from "../log/layout.ts";
-import { fits, type SeenBy, type Status, type ValueChange } from "../gossip/index.ts";
+import type { SeenBy, Status, ValueChange } from "../gossip/index.ts";
+import { fits } from "../gossip/operations.ts";
 
 /** Room for the parts of a request other than the value. */
 const requestRestBytesMax = 8192;

@@ -2,7 +2,7 @@
  * Looks names up one at a time. Node looks them up in the four threads that also write the journal, and each lookup may take many seconds
  * while no name server answers: without this, a few missing peers would keep an agent from its disk.
  */
-import { promises, type LookupAddress, type LookupOptions } from "node:dns";
+import dns, { type LookupAddress, type LookupOptions } from "node:dns";
 import type { LookupFunction } from "node:net";
 
 type LookupResult = LookupAddress | LookupAddress[];
@@ -29,4 +29,4 @@ export function inTurn(
   };
 }
 
-export const lookUp: LookupFunction = inTurn(async (host, options) => promises.lookup(host, options));
+export const lookUp: LookupFunction = inTurn(async (host, options) => dns.promises.lookup(host, options));

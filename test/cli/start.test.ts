@@ -1,6 +1,15 @@
 /** `quorate` loads the build's ES modules as scripts, to cache their code. We compare that with Node's own loader, and use a parser for what it assumes. */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readdirSync, readFileSync, renameSync, statSync, symlinkSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -80,6 +89,16 @@ describe.runIf(process.features.require_module)("the loader and its cache", { ti
     const first = await round();
     expect(Object.keys(first).map((name) => name.split("-")[0])).toEqual(["agent", "put"]);
     expect(await round()).toEqual(first);
+  });
+
+  test("a command on a Unix socket loads none of Node's modules for TLS, names or file handles", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    const noting = join(temporaryFolder(), "noting.cjs");
+    writeFileSync(noting, `process.on("exit", () => console.error(process.moduleLoadList.join("\\n")))`);
+    const { code, stderr } = await place.runProcess(["put", "k", "v"], "", { NODE_OPTIONS: `-r ${noting}` });
+    const loaded = ["net", "tls", "dns", "fs/promises"].filter((name) => stderr.includes(`Module ${name}\n`));
+    expect([code, loaded]).toEqual([0, ["net"]]);
   });
 
   test("agents keep their small heap, and yet Node's own compiled code fits", () => {

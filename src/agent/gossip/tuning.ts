@@ -1,6 +1,6 @@
 /** The gossip options of an agent. */
 import { badOption, readOptions, shown, type OptionList } from "../../core/arguments.ts";
-import { gossipProfiles, type GossipProfile, type GossipTimings } from "../../gossip/index.ts";
+import { gossipProfiles, type GossipProfile, type GossipTimings } from "../../gossip/timings.ts";
 
 /** All agents of a fleet should use the same. */
 export interface GossipTuning {

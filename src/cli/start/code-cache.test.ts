@@ -11,7 +11,7 @@ let scripts = 0;
 function start(folder: string, source: string, command = "get"): [unknown, boolean] {
   const cache = new CodeCache(folder, command);
   // With a known name, V8 would take the code from its memory.
-  const script = cache.compile(source, `script-${scripts++}`);
+  const script = cache.compile(Buffer.from(source), `script-${scripts++}`, String);
   cache.save();
   return [script.runInThisContext(), script.cachedDataRejected === false];
 }
@@ -27,6 +27,18 @@ test("the second start uses the code of the first, and writes nothing", () => {
   expect(statSync(fileIn(folder)).ino).toBe(ino);
 });
 
+test("a module is turned into a script only once, whatever its characters", () => {
+  const folder = newFolder();
+  const toScript = vi.fn<(module: string) => string>((module) => `"${module} ✔"`);
+  for (const isCached of [false, true]) {
+    const cache = new CodeCache(folder, "get");
+    const script = cache.compile(Buffer.from("größe"), `script-${scripts++}`, toScript);
+    cache.save();
+    expect([script.runInThisContext(), script.cachedDataRejected === false]).toEqual(["größe ✔", isCached]);
+  }
+  expect(toScript).toHaveBeenCalledOnce();
+});
+
 test("another source of the same length gets its own code, and both stay", () => {
   const folder = newFolder();
   start(folder, "1 + 2");
@@ -39,7 +51,7 @@ test("damaged code never runs, and is replaced", () => {
   const folder = newFolder();
   start(folder, "1 + 2");
   const whole = readFileSync(fileIn(folder));
-  const places = [0, 4, 12, whole.length >> 1, whole.length - 1];
+  const places = [0, 4, 12, 16, whole.length >> 1, whole.length - 1];
   const flipped = places.map((at) => whole.with(at, whole.readUInt8(at) ^ 1));
   const cut = places.map((at) => whole.subarray(0, at));
   for (const damaged of [...flipped, ...cut, Buffer.alloc(whole.length)]) {
@@ -55,7 +67,7 @@ test("a command that keeps running saves a second after it last loaded something
   const folder = newFolder();
   const cache = new CodeCache(folder, "get");
   vi.advanceTimersByTime(5000);
-  cache.compile("1 + 2", "running");
+  cache.compile(Buffer.from("1 + 2"), "running", String);
   vi.advanceTimersByTime(1000);
   expect(start(folder, "1 + 2")).toEqual([3, true]);
 });

@@ -1,6 +1,6 @@
 /**
- * Keeps V8's compiled code of one command in a file, for the command's next start. If the file can't be read or written, we compile as
- * usual, and say nothing.
+ * Keeps the scripts of one command and V8's compiled code for them in a file, for the command's next start. If the file can't be read or
+ * written, we compile as usual, and say nothing.
  */
 import {
   accessSync,
@@ -18,22 +18,27 @@ import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
 
-/** Compiled code by the checksum of its source. V8 itself compares only the source's length. */
-type CompiledCode = Map<number, Buffer>;
+/** A record holds the size of a script's text, that text, and its code. The key is the checksum of the module that the script was made from. */
+type Records = Map<number, Buffer>;
 
-/** In the file, each code follows its key, its checksum and its size. V8 has no checksum, and would run damaged code. */
+/** In the file, each record follows its key, its checksum and its size. V8 has no checksum, and would run damaged code. */
 const headerSize = 12;
-/** Each version of Node adds files of about 1 MB. The oldest go. */
+/** Each version of Node adds files of 1 to 3 MB. The oldest go. */
 export const cacheFilesMax = 64;
 /** V8 compiles a function at its first call. By this time, a command has called most of those that it needs. */
 const saveAfterMs = 1000;
+
+interface Compiled {
+  readonly text: string;
+  readonly script: Script;
+}
 
 export class CodeCache {
   /** Stands for V8's version and flags. V8 rejects code that was saved with others. */
   readonly #engine = cachedDataVersionTag();
   readonly #file: string;
-  #stored: CompiledCode | undefined;
-  readonly #unsaved = new Map<number, Script>();
+  #stored: Records | undefined;
+  readonly #unsaved = new Map<number, Compiled>();
   readonly #timer = setTimeout(() => this.save(), saveAfterMs).unref();
 
   /** Anyone who can write to `folder` can run code as this user. */
@@ -41,11 +46,15 @@ export class CodeCache {
     this.#file = join(folder, `${command}-${process.version}-${process.arch}-${this.#engine}`);
   }
 
-  compile(source: string, filename: string): Script {
+  /** Calls `toScript` only for a new module. For all modules of a command, that would take a tenth of its start. */
+  compile(module: Buffer, filename: string, toScript: (module: string) => string): Script {
     this.#stored ??= read(this.#file);
-    const key = crc32(source);
-    const script = new Script(source, { filename, cachedData: this.#stored.get(key) });
-    if (script.cachedDataRejected !== false) this.#unsaved.set(key, script);
+    const key = crc32(module);
+    const record = this.#stored.get(key);
+    const codeStart = 4 + (record?.readUInt32LE(0) ?? 0);
+    const text = record?.toString("utf8", 4, codeStart) ?? toScript(module.toString());
+    const script = new Script(text, { filename, cachedData: record?.subarray(codeStart) });
+    if (script.cachedDataRejected !== false) this.#unsaved.set(key, { text, script });
     this.#timer.refresh();
     return script;
   }
@@ -62,15 +71,15 @@ export class CodeCache {
   }
 }
 
-function read(file: string): CompiledCode {
-  const records: CompiledCode = new Map();
+function read(file: string): Records {
+  const records: Records = new Map();
   try {
     for (let rest = readFileSync(file); rest.length >= headerSize;) {
       const key = rest.readUInt32LE(0);
-      const code = rest.subarray(headerSize, headerSize + rest.readUInt32LE(8));
-      if (code.length === 0 || crc32(code, key) !== rest.readUInt32LE(4)) break;
-      records.set(key, code);
-      rest = rest.subarray(headerSize + code.length);
+      const record = rest.subarray(headerSize, headerSize + rest.readUInt32LE(8));
+      if (record.length === 0 || crc32(record, key) !== rest.readUInt32LE(4)) break;
+      records.set(key, record);
+      rest = rest.subarray(headerSize + record.length);
     }
   } catch {
     // The first start.
@@ -78,15 +87,20 @@ function read(file: string): CompiledCode {
   return records;
 }
 
-function add(file: string, scripts: ReadonlyMap<number, Script>): void {
+function add(file: string, scripts: ReadonlyMap<number, Compiled>): void {
   const folder = dirname(file);
   // Under `sudo`, we would leave a folder that the package's owner can't remove.
   if (process.geteuid !== undefined && process.geteuid() !== statSync(dirname(folder)).uid) return;
   mkdirSync(folder, { recursive: true, mode: 0o755 });
   accessSync(folder, constants.W_OK);
   const records = read(file);
-  for (const [key, script] of scripts) records.set(key, script.createCachedData());
-  const bytes = Buffer.concat([...records].flatMap(([key, code]) => [headerOf(key, code), code]));
+  for (const [key, { text, script }] of scripts) {
+    const parts = [numbers(Buffer.byteLength(text)), Buffer.from(text), script.createCachedData()];
+    records.set(key, Buffer.concat(parts));
+  }
+  const bytes = Buffer.concat(
+    [...records].flatMap(([key, record]) => [numbers(key, crc32(record, key), record.length), record]),
+  );
   // Other processes may read the file now.
   const temporary = `${file}.${process.pid}`;
   try {
@@ -98,12 +112,10 @@ function add(file: string, scripts: ReadonlyMap<number, Script>): void {
   removeOldest(folder);
 }
 
-function headerOf(key: number, code: Buffer): Buffer {
-  const header = Buffer.alloc(headerSize);
-  header.writeUInt32LE(key, 0);
-  header.writeUInt32LE(crc32(code, key), 4);
-  header.writeUInt32LE(code.length, 8);
-  return header;
+function numbers(...values: number[]): Buffer {
+  const bytes = Buffer.alloc(4 * values.length);
+  for (const [at, value] of values.entries()) bytes.writeUInt32LE(value, 4 * at);
+  return bytes;
 }
 
 function removeOldest(folder: string): void {

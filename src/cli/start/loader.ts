@@ -7,22 +7,34 @@ import type { CodeCache } from "./code-cache.ts";
 type Require = (id: string) => unknown;
 type Body = (require: Require, exports: object, file: string) => void;
 
+/** These take a twelfth of a command's start. Code that every command loads imports them whole, because to import a name is a use. */
+const rarelyUsed = new Set(["node:dns", "node:fs/promises", "node:tls"]);
+
 /** Returns a function that runs the module at a full path, once, and returns its exports. */
 export function loaderWith(cache: CodeCache, requirePackage: Require): (file: string) => object {
   const loaded = new Map<string, object>();
+  const fromNode: Require = (id) =>
+    rarelyUsed.has(id) ? atFirstUse(() => requirePackage(id)) : requirePackage(id);
   const load = (file: string): object => {
     const known = loaded.get(file);
     if (known !== undefined) return known;
-    const source = `(function(require,exports,__filename){${asScript(readFileSync(file, "utf8"))}\n})`;
-    const body = cache.compile(source, file).runInThisContext() as Body;
+    const body = cache.compile(readFileSync(file), file, asBody).runInThisContext() as Body;
     // A dictionary, or else V8 makes a hidden class for each of hundreds of names.
     const exports = Object.create(null) as object;
     const folder = dirname(file);
-    body((id) => (id.startsWith(".") ? load(resolved(id, folder)) : requirePackage(id)), exports, file);
+    body((id) => (id.startsWith(".") ? load(resolved(id, folder)) : fromNode(id)), exports, file);
     loaded.set(file, exports);
     return exports;
   };
   return load;
+}
+
+function asBody(module: string): string {
+  return `(function(require,exports,__filename){${asScript(module)}\n})`;
+}
+
+function atFirstUse(load: () => unknown): object {
+  return new Proxy({}, { get: (_, name) => (load() as Record<PropertyKey, unknown>)[name] });
 }
 
 /** Most imports name a file in the same folder. For hundreds of calls of `join`, V8 would start its optimizer. */

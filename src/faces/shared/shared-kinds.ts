@@ -7,9 +7,9 @@ import {
   keyOf,
   lastKind,
   maximumKind,
-  mergedKindName,
-  type ValueKind,
-} from "../../gossip/index.ts";
+  type Kind as ValueKind,
+} from "../../gossip/kinds.ts";
+import { mergedKindName } from "../../gossip/operations.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import { SharedSpace } from "./shared-space.ts";
 import {

@@ -5,7 +5,7 @@
 import { constants, createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
 import { lstatSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
+import tls, { type SecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { badOption } from "../../core/arguments.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import { silentLogger, type Logger } from "../../platform/logger.ts";
@@ -402,7 +402,7 @@ function isRoot(certificate: X509Certificate): boolean {
 
 function contextOf(path: string, options: SecureContextOptions): SecureContext {
   try {
-    return createSecureContext(options);
+    return tls.createSecureContext(options);
   } catch (cause) {
     throw badOption(
       `The keys in ${path} are not good enough for TLS: ${(cause as Error).message}.`,
