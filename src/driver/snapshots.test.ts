@@ -1,5 +1,5 @@
 /** Taking snapshots, and which of their files a group keeps. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { groupName, logIndex, recordNumber } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
 import { limits } from "../core/limits.ts";
@@ -237,6 +237,19 @@ describe("a snapshot that can't be taken", () => {
     expect(world.core.base?.index).toBe(30);
     expect(world.group.status().snapshotFailure).toBeUndefined();
     expect(world.failures).toEqual([]);
+  });
+
+  it("D30: does not fail a request that comes once there is room again", () => {
+    const world = worldOf();
+    vi.spyOn(world.snapshots, "open").mockImplementationOnce(() => {
+      throw new DiskError("ENOSPC", "no room");
+    });
+    world.apply(10);
+    expect(world.told).toContain("notTaken 10");
+    const taken: SnapshotTaken[] = [];
+    world.group.takeSnapshot((result) => taken.push(result));
+    world.settle();
+    expect(taken).toMatchObject([{ kind: "taken", snapshot: { index: 10 } }]);
   });
 
   it("D30: because its sync hangs, is reported until that ends", () => {
