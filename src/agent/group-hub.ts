@@ -91,7 +91,8 @@ export class GroupHub implements GroupObserver {
   #accessRevision = 0;
   #problem: QuorateError | undefined;
   #lastBefore = Number.POSITIVE_INFINITY;
-  #led = "";
+  /** The last leader that we knew of. It stays while there is none. */
+  #led: { readonly leader: AgentId; readonly term: number } | undefined;
   #owesInterrupt = false;
   #leaderChanges = 0;
   #closed = false;
@@ -241,16 +242,16 @@ export class GroupHub implements GroupObserver {
     if (status.divergedAt !== undefined) this.#updateProblem();
     // Synchronously: a campaign must see every role that this agent takes.
     this.#polls.check();
-    const led = status.leader === undefined ? "" : `${status.term} ${status.leader}`;
-    const interrupted = led !== "" && led !== this.#led;
-    if (led !== "") this.#led = led;
-    if (interrupted && status.leader !== undefined) {
+    const { leader, term } = status;
+    const isNewLeader = leader !== undefined && (leader !== this.#led?.leader || term !== this.#led.term);
+    if (isNewLeader) {
+      this.#led = { leader, term };
       this.#leaderChanges += 1;
-      this.#reporter.led?.(status.leader, status.term);
+      this.#reporter.led?.(leader, term);
       this.advanceWatchers();
     }
     this.#subscribers.statusChanged();
-    if (interrupted || this.#owesInterrupt) this.interrupt();
+    if (isNewLeader || this.#owesInterrupt) this.interrupt();
   }
 
   membersChanged(members: Members): void {
