@@ -338,6 +338,7 @@ export class Replica {
 
   /** Systems clean their temporary folder. That loses nothing, so we only end this turn, and the next one has a new copy. */
   #agentFailed(error: Error, copy: LocalCopy): void {
+    // A cleaner may delete old files and spare the lock, which is all that `isLost` looks at.
     const isCleaned = copy.isLost || !existsSync(join(copy.path, "identity.json"));
     if (isCleaned || (error instanceof DiskError && error.code === "ENOENT")) {
       this.#tell("warn", `files of its copy in ${copy.path} were removed, so it loads another`);

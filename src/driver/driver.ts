@@ -55,7 +55,7 @@ interface LinkChange {
   readonly up: boolean;
 }
 
-/** For all groups together, before the first flush of a turn and again after it. A group's own slices are shorter. */
+/** The time limit for each half of a turn (before and after its first flush), for all groups together. */
 const halfTurnMicros = microsFromMs(10);
 /** After a longer time without a turn, the agent was paused or its machine slept (D64). An idle agent has a turn after half of it. */
 const pauseMicros = microsFromMs(4000);
@@ -91,7 +91,7 @@ export class Driver {
   readonly #timer = (): void => this.#timerFired();
   #turnRequested = false;
   #inTurn = false;
-  /** Closings that callbacks asked for. The step that made the callback goes on, and needs its journal, files and slots. */
+  /** Calls of `close` from within a turn. They wait for its end, since the running step still needs its journal, files and slots. */
   readonly #afterTurn = new Queue<() => void>();
   #timerAt: Micros = never;
   #cancelTimer: (() => void) | undefined;
@@ -407,8 +407,8 @@ export class Driver {
   }
 
   /**
-   * For messages, syncs and the commands of a lone client: they come in batches already, and a write waits for each. But if a
-   * deadline has passed, we may have stalled. Then we hear all peers before we take any for silent (D6).
+   * Runs the turn without waiting for other sockets. Messages, syncs and a lone client's commands come in batches already, so
+   * waiting only adds latency. Not after a missed deadline: we may have stalled, and must read all peers before we call one silent (D6).
    */
   #requestEarlyTurn(): void {
     if (this.#turnRequested) return;

@@ -53,7 +53,7 @@ interface Current {
   repeatAt: number;
   /** How long we wait for a piece. It follows the link's speed: on a slow link, duplicates would crowd out new pieces. */
   timeout: number;
-  /** Since when it waits for the disk, with no sync that ended. */
+  /** Since when we wait for our own disk instead of the sender. Each finished sync resets it to `never`. */
   stalledAt: number;
   /** The start of this transfer has been reported. */
   isReported: boolean;
@@ -69,7 +69,7 @@ export class SnapshotReceiver {
   #pausedUntil = 0;
   /** The snapshot for which it had none. */
   #noRoomFor: LogIndex | undefined;
-  /** The last offer, if it found no slot. Many groups repeat theirs at once, and only a few of each round would begin. */
+  /** The last offer, if it found no slot. We retry it once one is free: groups repeat their offers together, so slots would idle. */
   #waiting: { readonly from: AgentId; readonly offer: OfferedSnapshot; readonly at: Micros } | undefined;
   readonly #touch = (): void => this.#group.touch();
 
@@ -236,14 +236,13 @@ export class SnapshotReceiver {
       from,
       arrival,
       requested: 0,
-      heardAt: 0,
+      heardAt: this.#now,
       askedAt: this.#now,
-      repeatAt: 0,
+      repeatAt: this.#now + answerMicros,
       timeout: answerMicros,
       stalledAt: never,
       isReported: false,
     };
-    this.#heard(this.#current);
   }
 
   /** A piece has come from the sender, so the next one will take about as long. */

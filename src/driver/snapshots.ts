@@ -66,7 +66,7 @@ export class GroupSnapshots {
   #base: LogIndex;
   /** What the core offered to peers when we last looked. */
   #offered: LogIndex | undefined;
-  /** Earlier bases. Each is needed until the records that were pushed when it was replaced are on disk. */
+  /** Snapshots that were the base, or offered. A crash may bring one back, so we keep it until the record `until` is durable. */
   #previousBases: { readonly index: LogIndex; readonly until: number }[] = [];
   /** Applied bytes at the time of the base snapshot. */
   #appliedBytes = 0;
@@ -214,7 +214,7 @@ export class GroupSnapshots {
     this.#earlyFrom = host.now.monotonic + waitMicros;
   }
 
-  /** An agent that stops waits neither for slower writes nor for peers: the stop ends their transfers anyway. */
+  /** `stops`: an early snapshot need not wait for its rate limit, nor for peers, whose transfers end with the stop anyway. */
   #isDue(agent: "goesOn" | "stops" = "goesOn"): boolean {
     const { core, applying, options, host } = this.#group;
     if (this.#taking !== undefined || this.#group.isRestoring || applying.applied <= this.#base) return false;
@@ -363,10 +363,10 @@ export class GroupSnapshots {
 
   #answerRequests(): void {
     const { base } = this.#group.core;
-    for (let asker = this.#requests[0]; asker !== undefined; asker = this.#requests[0]) {
-      const isEmpty = asker.index === 0;
-      if (isEmpty) asker.done({ kind: "nothing" });
-      else if (base !== undefined && base.index >= asker.index) asker.done({ kind: "taken", snapshot: base });
+    while (this.#requests.length > 0) {
+      const { index, done } = this.#requests[0]!;
+      if (index === 0) done({ kind: "nothing" });
+      else if (base !== undefined && base.index >= index) done({ kind: "taken", snapshot: base });
       else return;
       this.#requests.shift();
     }
@@ -472,7 +472,7 @@ export class GroupSnapshots {
     host.snapshots.keepOnly(name, needed);
   }
 
-  /** A snapshot of this group. An error at opening it may pass, and an idle group takes no other, so each try counts. */
+  /** Opens a snapshot. Also updates `#damaged`: a failure to open the base may be temporary, and an idle group never replaces it. */
   read(index: LogIndex): SnapshotFound {
     const found = this.#open(index);
     if (found.kind !== "found") this.noteDamaged(index, "header");

@@ -125,14 +125,8 @@ export class Tracking {
 
   /** Entries from `first` on were replaced. They are reported again only if they return to the log. */
   #truncate(first: LogIndex): void {
-    for (
-      let last = this.#written.at(-1);
-      last !== undefined && last.index >= first;
-      last = this.#written.at(-1)
-    ) {
-      last.tracked.isWritten = false;
-      this.#written.pop();
-    }
+    const kept = this.#written.findLastIndex(({ index }) => index < first) + 1;
+    for (const { tracked } of this.#written.splice(kept)) tracked.isWritten = false;
   }
 
   #find(session: number, sequence: number): TrackedCommand | undefined {
