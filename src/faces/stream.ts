@@ -49,7 +49,7 @@ function iterate<T>(
         if (signal?.aborted === true && !isSameEntry(before, item)) return undefined;
         yield (before = item);
       }
-      // A derived stream may have dropped items after the end.
+      // A stream that reads this one may have dropped items after the end.
       if (!hasLeft && signal?.aborted !== true && !attempts.isClosed) pull.handled?.();
     }
     return undefined;
@@ -104,30 +104,11 @@ export function abortable<T>(read: (orLeft: OrLeft) => AsyncIterable<T>): AsyncG
   return items;
 }
 
-/** Marks the stream that a derived stream reads. */
-export type Follow = <T>(source: AsyncIterable<T>) => AsyncIterable<T>;
-
-/** A stream made from another one. A generator alone would not `return` until its source has the next item. */
-export function derived<T>(read: (follow: Follow) => AsyncGenerator<T, void, undefined>): AsyncIterable<T> {
-  const iterator = (): AsyncIterator<T> => {
-    let hasLeft = false;
-    let current: AsyncIterator<unknown> | undefined;
-    const items = read((source) => {
-      const inner = source[Symbol.asyncIterator]();
-      current = inner;
-      if (hasLeft) void inner.return?.();
-      return { [Symbol.asyncIterator]: () => inner };
-    });
-    return {
-      next: () => items.next(),
-      return: () => {
-        hasLeft = true;
-        void current?.return?.();
-        return items.return();
-      },
-    };
-  };
-  return { [Symbol.asyncIterator]: iterator };
+/** Leaves `source` when the signal aborts, even while it waits. For a source that was made before the signal. */
+export function leftOn<T>(signal: AbortSignal, source: AsyncIterable<T>): AsyncIterable<T> {
+  const items = source[Symbol.asyncIterator]();
+  signal.addEventListener("abort", () => void items.return?.());
+  return { [Symbol.asyncIterator]: () => items };
 }
 
 /** Hands over the items that `read` decodes. An error that it throws ends the stream. */

@@ -174,14 +174,18 @@ export class TableClient<Row extends object = object> {
   }
 
   /** Streams the news of all topics that begin with `topic`. */
-  news<News>(topic: string, options: WatchOptions): AsyncIterable<News & { readonly index: number }> {
+  news<News>(
+    topic: string,
+    options: WatchOptions,
+    isMeant: (news: News) => boolean = () => true,
+  ): AsyncIterable<News & { readonly index: number }> {
     const read = (change: MachineChange): News & { readonly index: number } => {
       return { ...toldIn<News>(change).news, index: change.index };
     };
     const watch = {
       machine: this.machine,
       prefix: topic,
-      read: (changes: readonly MachineChange[]) => changes.map(read),
+      read: (changes: readonly MachineChange[]) => changes.map(read).filter(isMeant),
     };
     return watchMachine(this.client, watch, options);
   }

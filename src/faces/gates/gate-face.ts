@@ -37,7 +37,7 @@ import {
   type ReadCall,
   type WatchOptions,
 } from "../options.ts";
-import { derived, type Follow } from "../stream.ts";
+import { abortable, type OrLeft } from "../stream.ts";
 import { mayHaveExpired, TableClient } from "../table-client.ts";
 import type { Policy } from "../../attestation/policy.ts";
 import { fetchFile } from "../signed-calls.ts";
@@ -277,7 +277,7 @@ export function gateFace(client: GroupClient, machine: string): GateFace {
     },
     watch: (options) => {
       const from = checkFrom("watch", options);
-      return derived((follow) => requests(table, from, follow));
+      return { [Symbol.asyncIterator]: () => abortable((orLeft) => requests(table, from, orLeft)) };
     },
     setRule: async (rule, call) => {
       const { gates, ...wanted } = "policy" in Object(rule) ? checkCertificateRule(rule) : checkRule(rule);
@@ -386,9 +386,10 @@ async function resolve(
 
 async function* requests(
   table: TableClient<GateState>,
-  { from, signal, onProgress }: WatchOptions,
-  follow: Follow,
+  { from, signal: given, onProgress }: WatchOptions,
+  orLeft: OrLeft,
 ): AsyncGenerator<GateRequest, void, undefined> {
+  const signal = orLeft(given);
   table.client.questions.requireOpen();
   // A long timeout, so that the watch survives an election.
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
@@ -403,12 +404,10 @@ async function* requests(
   const news = table.news<GateNews>("", { from: next, signal, onProgress });
   // All requests since the log began that still wait: the table has them, even if the log is compacted.
   if (isFromStart) {
-    for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? []) {
-      if (signal?.aborted === true) return;
+    for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? [])
       yield* requestOf(gate, 0);
-    }
   }
-  for await (const { asks, index } of follow(news))
+  for await (const { asks, index } of news)
     if (asks !== undefined) yield* requestOf(await unlessEnded(table.get(asks, read)), index);
 }
 

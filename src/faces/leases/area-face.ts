@@ -22,7 +22,6 @@ import {
   checkToken,
 } from "../options.ts";
 import type { Call, Checks, ReadCall, WatchOptions } from "../options.ts";
-import { derived } from "../stream.ts";
 import { TableClient } from "../table-client.ts";
 
 /** Options of `acquire` and `tryAcquire`. */
@@ -132,10 +131,7 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
     },
     watch: (area, options) => {
       const isMeant = overlapping(area);
-      const news = table.news<AreaHolder>("", checkFrom("watch", options));
-      return derived(async function* (follow) {
-        for await (const item of follow(news)) if (isMeant(item)) yield item;
-      });
+      return table.news("", checkFrom("watch", options), isMeant);
     },
   };
   tables.set(face, table);

@@ -32,7 +32,7 @@ import {
   type ReadCall,
   readChecks,
 } from "../options.ts";
-import { derived } from "../stream.ts";
+import { abortable, leftOn, type OrLeft } from "../stream.ts";
 import { askInTurns } from "../shared-wait.ts";
 import { mayHaveExpired, TableClient, type Details } from "../table-client.ts";
 import type { SignAnswer } from "../../state/motions.ts";
@@ -196,13 +196,15 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
     watch: (options) => {
       const from = checkFrom("watch", options);
       const news = table.news<{ readonly name: string }>("", from);
-      return derived(async function* (follow) {
-        for await (const { name, index } of follow(news)) {
+      async function* motions(orLeft: OrLeft): ReturnType<MotionFace["watch"]> {
+        const signal = orLeft(from.signal);
+        for await (const { name, index } of leftOn(signal, news)) {
           // A long timeout, so that the watch survives an election.
-          const motion = await unlessEnded(get(name, { signal: from.signal, timeoutMs: silenceMsMax }));
+          const motion = await unlessEnded(get(name, { signal, timeoutMs: silenceMsMax }));
           if (motion !== undefined) yield { ...motion, index };
         }
-      });
+      }
+      return { [Symbol.asyncIterator]: () => abortable(motions) };
     },
   };
 }
