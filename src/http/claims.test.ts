@@ -240,8 +240,7 @@ test("what a request acquires after it has failed in an outage is given back (S2
   ] as const) {
     // The outage outlasts every timeout. The first command is applied all the same.
     commands.mockImplementation(async function (this: TableClient, name, argument, call) {
-      if (call.outlivesTimeout || call.timeoutMs === Infinity)
-        return command.call(this, name, argument, call);
+      if (call.outlivesTimeout || call.isInBackground) return command.call(this, name, argument, call);
       throw notDone("NO_QUORUM", "The leader is gone.", "Try again.");
     });
     commands.mockImplementationOnce(async function (this: TableClient, name, argument, call) {
