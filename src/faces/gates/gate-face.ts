@@ -323,8 +323,8 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
   );
   const claim = new Claim(table, name, checked);
   for (;;) {
-    // If the client closes, it must withdraw. So cancel this task only right before we use the answer: `finally` would be
-    // ticks earlier.
+    // `enter` withdraws if the client closes while it waits. This task covers the microtasks between its end and our use of the
+    // answer. `.finally` would cancel it too early.
     const cancelTask = table.client.beforeClosing(() => claim.giveUp("withdraw"));
     const { answer, askedAtMs } = await enter(claim, ask, whenAsked).catch((error: unknown) => {
       cancelTask();
