@@ -10,7 +10,7 @@ import { foreignAgent } from "../net/dial.ts";
 import { anyCluster, clusterIdText, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
-import { Timer } from "../platform/timer.ts";
+import { answerTimer } from "../platform/timer.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 
 export interface ClientOptions {
@@ -324,7 +324,7 @@ export class ClientPool {
         lost: fail,
       };
       const stop = this.watch(target, watcher, wanted);
-      const timer = new Timer(timeoutMs, () => fail(silentAgent(target, timeoutMs))).ref();
+      const timer = answerTimer(timeoutMs, () => fail(silentAgent(target, timeoutMs)));
     });
   }
 }

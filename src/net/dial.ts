@@ -7,6 +7,7 @@ import { limits } from "../core/limits.ts";
 import { wireVersionMax, wireVersionMin, type WireVersion } from "../core/wire-version.ts";
 import { denied, isDenial } from "../files/access.ts";
 import { beyondReach, formatAddress, isWithinReach, type HostPort } from "../platform/address.ts";
+import { answerTimer } from "../platform/timer.ts";
 import { Connection, type ConnectionHandler, type FrameSource } from "./connection.ts";
 import { encodeFrame, type Frame } from "./frame.ts";
 import {
@@ -54,7 +55,7 @@ export function dial(options: DialOptions): Connection {
     socket,
     {
       frame: (frame) => {
-        clearTimeout(timer);
+        timer.clear();
         try {
           greeted(frame, options, connection, socket);
         } catch (error) {
@@ -62,7 +63,7 @@ export function dial(options: DialOptions): Connection {
         }
       },
       closed: (reason, malformed) => {
-        clearTimeout(timer);
+        timer.clear();
         options.failed(
           failure ??
             (malformed ? brokenGreeting(to, new MalformedError(reason)) : unreachableAgent(to, reason)),
@@ -71,9 +72,9 @@ export function dial(options: DialOptions): Connection {
     },
     limits.handshakeBytesMax,
   );
-  const timer = setTimeout(() => {
+  const timer = answerTimer(limits.handshakeMsMax, () => {
     fail(unreachableAgent(to, `nothing came back within ${limits.handshakeMsMax} ms`));
-  }, limits.handshakeMsMax);
+  });
   timer.unref();
   const greet = (): void => connection.sendAtOnce(encodeFrame("hello", "", encodeHello(withVersions)).parts);
   socket.prependListener("error", (error: NodeJS.ErrnoException) => {

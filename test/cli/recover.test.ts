@@ -42,15 +42,14 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     // agent_1 answers, so it is not lost, and together they are enough.
     const whole = place.start(["agent", "--data", join(".quorate", "agent_1")]);
     await whole.shows(/Ctrl-C stops it/);
-    // The command stands still beyond its time limit, just after it has dialled.
-    const stall = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)";
-    const dial = `function (...given) { Socket.prototype.connect = connect; setImmediate(() => ${stall}); return connect.apply(this, given); }`;
+    // The command loses its first connection, as it does if it stands still before its hello.
+    const dial = `function (...given) { Socket.prototype.connect = connect; return connect.apply(this, given).destroy(); }`;
     writeFileSync(
-      "stall.cjs",
+      "hang-up.cjs",
       `const { Socket } = require("node:net"), { connect } = Socket.prototype; Socket.prototype.connect = ${dial};`,
     );
     const unneeded = await place.runProcess(["recover", "--data", folder, "--force"], "", {
-      NODE_OPTIONS: "-r ./stall.cjs",
+      NODE_OPTIONS: "-r ./hang-up.cjs",
     });
     expect([unneeded.code, unneeded.stderr]).toEqual([
       1,

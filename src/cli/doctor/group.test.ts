@@ -1,5 +1,6 @@
 /** Every problem of a group is found from its members' status, with the right level, and without false alarms. */
 import { describe, expect, test } from "vitest";
+import { silentAgent } from "../../client/client-pool.ts";
 import { notDone } from "../../core/errors.ts";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
@@ -373,7 +374,7 @@ test("members that answer, but tell their status too late, need not be started",
 test.each<[string, AgentView]>([
   ["has a contradicting log", running("b", { status: { contradiction } })],
   ["is suspended", { ...silent("b"), isHeld: true }],
-  ["greets too late", { ...silent("b", false), why: "No agent answers at 127.0.0.1:7409 within 1500 ms." }],
+  ["greets too late", { ...silent("b", false), why: silentAgent("127.0.0.1:7409", 1500).message }],
   ["falls silent", { ...silent("b", false), why: "No agent answers there: it was silent for 1500 ms." }],
   ["has a hanging disk", running("b", { report: { diskHangsMs: 5000 } })],
   ["lacks the group", { ...running("b", { report: { groups: [] } }), groups: new Map() }],

@@ -1,10 +1,10 @@
 /** Goal: the diagnosis finds members wherever they run. Method: agents with fake groups, which report different addresses. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { fakeCluster } from "../../../test/support/fake-agent.ts";
 import { freePort } from "../../../test/support/runtime.ts";
 import { membersOf } from "../../core/members.ts";
 import { remotePlace } from "./agent-place.ts";
-import { queryAgents } from "./query-agents.ts";
+import { queryAgent, queryAgents } from "./query-agents.ts";
 
 test("a member that has moved counts as running, although another agent still reports its old address", async () => {
   const { agents, groups } = await fakeCluster(3);
@@ -41,4 +41,21 @@ test("two agents of one name are both listed, and one that is asked twice only o
   const places = [...twins, ...twins].map(({ address }) => remotePlace(undefined, address, undefined));
   const views = await queryAgents(places, 5000);
   expect(views.map(({ address }) => address)).toEqual(twins.map(({ address }) => address));
+});
+
+test("the time in which we are suspended does not count against an agent", async () => {
+  const { agents } = await fakeCluster(1);
+  const { id, address } = agents[0]!;
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  // After a suspension, all pending timers fire before any answer is read: once during the dial, once during the question.
+  const hub = agents[0]!.hub();
+  const status = hub.status();
+  vi.spyOn(hub, "status").mockImplementationOnce(() => {
+    vi.runOnlyPendingTimers();
+    return status;
+  });
+  const view = queryAgent(remotePlace(id, address, undefined), 5000);
+  vi.runOnlyPendingTimers();
+  expect(await view).toMatchObject({ why: "", groups: new Map([["main", expect.anything()]]) });
 });

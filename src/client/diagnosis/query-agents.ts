@@ -1,6 +1,4 @@
 /** Asks every agent for its own status and that of its groups, each over its own connection. */
-import { setTimeout } from "node:timers/promises";
-
 import { withoutStop } from "../../core/arguments.ts";
 import { type ClientOptions, ClientPool } from "../client-pool.ts";
 import { QuorateError } from "../../core/errors.ts";
@@ -9,6 +7,7 @@ import { lockHolder } from "../../files/folder-lock.ts";
 import type { StatusReport } from "../../net/client-wire.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
 import { isLoopback, parseAddress } from "../../platform/address.ts";
+import { answerTimer } from "../../platform/timer.ts";
 import { remotePlace, type AgentPlace, type Reach, reachThrough } from "./agent-place.ts";
 import { nobody } from "../../net/tls/credentials.ts";
 import { tokenOfEnvironment } from "../../net/token.ts";
@@ -230,9 +229,10 @@ async function queryGroupStatus(
 ): Promise<GroupStatus | undefined> {
   return new Promise((resolve) => {
     const cancel = pool.gateway(group).refreshStatus((result) => {
+      timer.clear();
       resolve(result.kind === "status" ? result.status : undefined);
     });
-    void setTimeout(timeoutMs, undefined, { ref: false }).then(() => {
+    const timer = answerTimer(timeoutMs, () => {
       cancel();
       resolve(undefined);
     });
