@@ -82,6 +82,24 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
     expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining("agent_3")]);
   });
 
+  test("does not pass for sound when `recover` asks its agent", async () => {
+    await using place = new Workplace();
+    await place.serve({ agents: 3 });
+    for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
+    await place.stopServing();
+    rot(join(place.folder, ".quorate", "agent_3", "journal"));
+    const damaged = place.start(["agent", "--data", join(".quorate", "agent_3")]);
+    await damaged.shows(/Ctrl-C stops it/);
+
+    const recover = ["recover", "--data", join(".quorate", "agent_1")];
+    const { stdout } = await place.run(recover);
+    expect(stdout).toMatch(/agent_3 answers.*may be damaged/);
+    expect(stdout).not.toContain("it can decide");
+    // A busy agent looks the same, so --force still waits until it is stopped.
+    const forced = await place.run([...recover, "--force"]);
+    expect([forced.code, forced.stderr]).toEqual([1, expect.stringMatching(/NOT_LOST\n.*stop agent_3/)]);
+  });
+
   test("is repaired, too, if the leader still remembers what the agent had acknowledged", async () => {
     await using place = new Workplace();
     const pids = await steadyAgents(place);

@@ -7,6 +7,7 @@ import { shellQuoted } from "../../core/shell-quoted.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import { readIdentity } from "../../files/data-folder.ts";
 import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../../files/recover.ts";
+import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import { clusterFileIfAny, isAgentFolder, writeSingleMemberFile } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
@@ -64,21 +65,24 @@ also the other survivors: quorate init --join, quorate members add.`,
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
     const answers = await unlessInterrupted(context.interrupts, askMembers(options, survivor));
-    const { others, canDecide } = answers;
+    const { others, unsound, canDecide } = answers;
     const unasked = [...answers.unasked.keys()];
     const start = agentCommandFor(options.data, survivor);
     if (options.force !== true) {
       const { agent, groups } = survivor;
       context.result({ agent, groups: groups.map(jsonOf), others, unasked, changed: false }, [
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
-        ...others.map(({ id, address }) => `${id} answers, at ${address}: it is not lost`),
+        ...others.map(
+          ({ id, address }) =>
+            `${id} answers, at ${address}: it ${unsound.includes(id) ? "takes no part, and may be damaged" : "is not lost"}`,
+        ),
         ...doubtLines(survivor, answers, "Give valid keys with --keys."),
         "Nothing was changed.",
         ...(canDecide ? [startInstead(start)] : adviceIfLost),
       ]);
       return;
     }
-    requireLost(options, survivor, answers);
+    requireLost(options.data, survivor, answers);
     const done = await recoverByForce(options.data, Date.now());
     writeSingleMemberFile(options.data);
     const { agent, groups, unmoved } = done;
@@ -100,9 +104,9 @@ type Group = RecoveredByForce["groups"][number];
 type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
 
 function requireLost(
-  { data, keys }: RecoverOptions,
+  data: string,
   survivor: Survivor,
-  { others, refusing, canDecide, mayDecide }: MemberAnswers,
+  { others, unsound, refusing, canDecide, mayDecide }: MemberAnswers,
 ): void {
   if (canDecide) {
     const there = others.map(({ id, address }) => `${id} (${address})`).join(", ");
@@ -112,14 +116,19 @@ function requireLost(
       `${startInstead(agentCommandFor(data, survivor))} If a group still can't, stop them all and repeat this. For a separate cluster with the same data: quorate backup, quorate restore.`,
     );
   }
-  // If even the keys of --keys are refused, we go on: agents of another cluster may have those addresses now.
-  if (mayDecide && keys === undefined) {
+  if (!mayDecide) return;
+  if (unsound.length > 0) {
     throw refusal(
       "NOT_LOST",
-      `${refusing.join(", ")} could not be asked and may be running, so the group may be able to decide.`,
-      "Give valid keys with --keys, or stop the agents at their addresses. Without --force, this command shows the cause.",
+      "Members that run but take no part may just be busy, so the group may be able to decide.",
+      `If their logs say that they are damaged, stop ${unsound.join(", ")} and repeat this.`,
     );
   }
+  throw refusal(
+    "NOT_LOST",
+    `${refusing.join(", ")} could not be asked and may be running, so the group may be able to decide.`,
+    "Give valid keys with --keys, or stop the agents at their addresses. Without --force, this command shows the cause.",
+  );
 }
 
 /** Advice if too few members answer for a quorum. The others may still be intact, which can't be seen from here. */
@@ -156,12 +165,14 @@ function startInstead(command: string | undefined): string {
 interface MemberAnswers {
   /** Other members of the same cluster that answer. */
   readonly others: readonly Pick<AgentView, "id" | "address">[];
+  /** Those of `others` that take part in none of the survivor's groups, or don't say so in time. */
+  readonly unsound: readonly string[];
   /** Voters that may be running although they did not answer, and why we can't tell. */
   readonly unasked: ReadonlyMap<string, string>;
   /** The voters at whose address an agent refuses us, or that we may not even dial: without keys, or in a sandbox. */
   readonly refusing: readonly string[];
   readonly canDecide: boolean;
-  /** Like `canDecide`, if those that refuse us are the members. */
+  /** Like `canDecide`, if the unsound ones are just busy, and those that refuse us are the members. */
   readonly mayDecide: boolean;
   /** Groups of which others have entries, and the survivor has none. */
   readonly lacked: readonly string[];
@@ -180,12 +191,13 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
     [...addresses].map(async ([id, address]) => {
       const place = remotePlace(id, address, credentials);
       const view = await queryAgent(place, answerMsMax, allGroups);
-      // We ask once more: if this process stood still, its time ran out although the member runs.
+      // We ask once more: a member hangs up on us if this process stands still before its hello.
       return view.groups.size > 0 ? view : queryAgent(place, answerMsMax, allGroups);
     }),
   );
   const cluster = clusterIdText(readIdentity(data).cluster);
   const answering = views.filter(({ id, report }) => report?.cluster === cluster && addresses.has(id));
+  const sound = answering.filter((view) => groups.some(({ group }) => isSound(view.groups.get(group))));
   const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
   const own = new Set<string>(groups.flatMap(({ group, before }) => (before.last > 0 ? [group] : [])));
   const theirs = answering.flatMap((view) => [...view.groups.values()]).filter(({ last }) => last > 0);
@@ -200,11 +212,18 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   return {
     lacked: [...new Set(theirs.map(({ group }) => group))].filter((group) => !own.has(group)),
     others: answering.map(({ id, address }) => ({ id, address })),
+    unsound: answering.filter((view) => !sound.includes(view)).map(({ id }) => id),
     unasked,
     refusing: refusing.map(({ id }) => id),
-    canDecide: hasQuorum(survivor, answering),
-    mayDecide: hasQuorum(survivor, [...answering, ...refusing]),
+    canDecide: hasQuorum(survivor, sound),
+    // If even the keys of --keys are refused, we go on: agents of another cluster may have those addresses now.
+    mayDecide: hasQuorum(survivor, keys === undefined ? [...answering, ...refusing] : answering),
   };
+}
+
+/** A member that waits for its repair tells no status, and one with a new folder knows no members. */
+function isSound(status: GroupStatus | undefined): boolean {
+  return status !== undefined && takesPart(status) && status.contradiction === undefined;
 }
 
 /** Whether a group may have a quorum once this agent runs, too. We ignore outgoing voters: the others may have finished that change. */
