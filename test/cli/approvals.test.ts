@@ -246,6 +246,7 @@ test("a first rule fails if nobody reads the admin's token, and a repeat demotes
   unread.child.stdout?.destroy();
   expect(await unread.exited).toBe(3);
   expect(unread.stderr).toContain("still admins");
-  expect(await place.json(rule)).toMatchObject({ admin: { name: "admin-2" } });
+  // `head -1` keeps the first line, and drops the others without an error.
+  expect((await place.run(rule)).stdout).toMatch(/^QUORATE_ACCESS_TOKEN=quorate_\S+\n.* admin-2,/);
   expect(await place.run(rule)).toMatchObject({ code: 1, stderr: /DENIED/ });
 });

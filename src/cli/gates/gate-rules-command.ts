@@ -126,20 +126,16 @@ async function setRule(
   let name = "admin";
   for (let number = 2; grants.some((grant) => grant.name === name); number++) name = `admin-${number}`;
   const token = isProven ? undefined : await log.access.newToken(name, "admin", call);
+  const lines = [ruleLine(rule), "From now on, clients without a token or certificate have the role write."];
   const handedOver = [
-    `From now on, clients without a token or certificate have the role write. This is the token of ${name}, shown only once:`,
-    `  QUORATE_ACCESS_TOKEN=${token}`,
-    `Keep it where your bots can't read it. With it, let people in: quorate login NAME, or quorate access token NAME --role write`,
+    `QUORATE_ACCESS_TOKEN=${token}`,
+    `This is the token of ${name}, shown only once. Keep it where your bots can't read it.`,
+    "With it, let people in: quorate login NAME, or quorate access token NAME --role write",
   ];
-  // Print the token first, so that it is not lost if this command dies after the demotion.
+  // Print the token before the demotion, since this command may die, and in the first line, since `head` drops the others unnoticed.
   await context.deliver(
     { ...rule, ...(token !== undefined && { admin: { name, token } }) },
-    [
-      ruleLine(rule),
-      ...(token === undefined
-        ? ["From now on, clients without a token or certificate have the role write."]
-        : handedOver),
-    ],
+    token === undefined ? lines : [...handedOver, ...lines],
     "The rule is set, but the result could not be printed. So clients without a token are still admins.",
   );
   await using admin = await openLog({ ...options, ...(token !== undefined && { token }) }, context);
