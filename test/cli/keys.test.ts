@@ -199,6 +199,8 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     expect((await place.run(["keys", "cyd", "--force"])).stderr).toContain(
       "cyd and Cyd would share one file",
     );
+    const init = await place.run(["init", "cyd=127.0.0.1:7400", "--data", "f", "--keys", "keys"]);
+    expect(init.stderr).toContain("not of agent cyd");
     expect(readdirSync("keys")).toEqual(before);
   });
 

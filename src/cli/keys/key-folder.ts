@@ -103,27 +103,28 @@ export async function makeKeys(
     const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
     writeSynced(`${pathOf(folder, name)}.new`, pem, 0o600);
   }
-  requireOwnDrafts(folder, names);
+  const files = describeDrafts(folder, names);
   // Public: curl and clients with a token verify the agents with it. Commands for other names may write it at the same time.
   writeFileDurably(publicFile, trusted.join(""), 0o644, `${publicFile}.${process.pid}.new`);
   // The keys get their names last: after a full disk, one finished key would make us refuse the same command.
   for (const path of new Set(keyFiles)) renameDurably(`${path}.new`, path);
   return {
-    files: names.map((name) => describe(folder, name)),
+    files,
     newAuthority: isNew ? pathOf(folder, authorityName) : undefined,
     narrowedFiles,
     authorityDaysLeft,
   };
 }
 
-/** On a disk that ignores case, the draft for `alice` replaces that for `Alice`, who would then get alice's rights. */
-function requireOwnDrafts(folder: string, names: readonly string[]): void {
-  for (const name of names) {
-    const owner = new Credentials(`${pathOf(folder, name)}.new`).party.name;
-    if (owner === name) continue;
+/** Throws if drafts share a file: on a disk that ignores case, that for `alice` replaces that for `Alice`, who would get alice's rights. */
+function describeDrafts(folder: string, names: readonly string[]): readonly KeyFile[] {
+  return names.map((name) => {
+    const file = pathOf(folder, name);
+    const draft = describe(`${file}.new`);
+    if (draft.name === name) return { ...draft, file };
     for (const each of names) rmSync(`${pathOf(folder, each)}.new`, { force: true });
-    throw sharedFile(name, owner);
-  }
+    throw sharedFile(name, draft.name);
+  });
 }
 
 function sharedFile(name: string, other: string): CommandFailure {
@@ -166,7 +167,7 @@ export function copyKeys({ path, party, daysLeft }: Credentials, dataFolder: str
 /** All keys except the authority's. Throws `DATA_MISSING` if there are none. */
 export function keysIn(folder: string): readonly KeyFile[] {
   const names = namesIn(folder);
-  if (names.length > 0) return names.map((name) => describe(folder, name));
+  if (names.length > 0) return names.map((name) => describe(pathOf(folder, name)));
   throw refusal(
     "DATA_MISSING",
     `There are no TLS keys in ${folder}.`,
@@ -235,8 +236,7 @@ function hostsIn(path: string): readonly string[] {
   );
 }
 
-function describe(folder: string, name: string): KeyFile {
-  const file = pathOf(folder, name);
+function describe(file: string): KeyFile {
   const { party, lastDay } = new Credentials(file);
   return { file, ...party, until: lastDay };
 }
