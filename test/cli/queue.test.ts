@@ -119,7 +119,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
         await each.shows(/is paused/);
         each.child.kill("SIGTERM");
       }
-      await leaving.shows(/goes back/, 20_000);
+      await leaving.shows(/goes back, or expires/, 20_000);
       // On a busy machine, SIGKILL may come before its command has ended.
       await finishing.shows(/may do it again|goes back/, 20_000);
     } finally {

@@ -63,7 +63,7 @@ export function queueWorkCommand(context: CommandContext): Command {
         const { err, out } = context.printers;
         if (context.json) await printLine(JSON.stringify({ queue, id, attempt, exitCode }));
         else if (exitCode !== exitCodes.ok && context.interrupts.aborted)
-          err.line(`task ${id} goes back into ${shownText(queue)}: its command was interrupted`);
+          err.line(`task ${id} was interrupted: it goes back, or expires if the group does not answer`);
         else if (exitCode !== exitCodes.ok)
           err.line(`${err.paint("red", "✖")} task ${id}, attempt ${attempt}: ${endedWith(exitCode)}`);
         // Its broken pipe may be our own output, and then all further tasks would fail, too. Write a line to find out: that
