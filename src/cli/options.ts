@@ -24,11 +24,11 @@ export function usesNearest(command: Command): boolean {
 }
 
 /** For commands that create a cluster or continue with one; `upFolder` reads it. */
-export function upFolderOption(orElse = ""): readonly [flags: string, description: string] {
-  return [
+export function upFolderOption(orElse = ""): Option {
+  return new Option(
     "--data <folder>",
     `folder for the agents' data, created if missing${orElse} (default: ${nearestFolder}, or a new one here)`,
-  ];
+  ).argParser(fileName);
 }
 
 export const firstPortOption: readonly [flags: string, description: string, parse: (text: string) => number] =
@@ -193,6 +193,12 @@ export function collected(value: string, previous: readonly string[] = []): stri
 export function single(value: string, previous: string = value): string {
   if (value !== previous) throw new InvalidArgumentError("It was given before, and takes only one value.");
   return value;
+}
+
+/** Refuses an empty name: an unset variable in a script would stand for the current folder. */
+export function fileName(text: string): string {
+  if (text === "") throw new InvalidArgumentError("The name is empty.");
+  return text;
 }
 
 /** Whole milliseconds, up to a day. A bare number is refused, since it could mean seconds or milliseconds. */

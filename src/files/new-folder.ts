@@ -44,12 +44,9 @@ export function isVacant(path: string): boolean {
 /** Throws `DATA_EXISTS` or `BAD_OPTION` unless a folder can be created at `path`. */
 export function requireVacant(path: string): void {
   refuseHalfMade(path);
-  if (!isVacant(path)) throw path === "" ? emptyName() : alreadyThere(path);
-}
-
-/** An unset variable in a script, which would stand for the current folder. */
-export function emptyName(): QuorateError {
-  return badOption("The folder's name is empty.", "Name it with --data.");
+  if (isVacant(path)) return;
+  // An unset variable in a script would stand for the current folder.
+  throw path === "" ? badOption("The folder's name is empty.", "Name it with --data.") : alreadyThere(path);
 }
 
 /** Throws `DATA_EXISTS` if entries of a draft have yet to move up. */

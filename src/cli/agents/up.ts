@@ -52,7 +52,7 @@ export function upCommand(context: CommandContext): Command {
       `how many; 1 to ${limits.votersMax} (default: the existing ones, or ${agentsDefault})`,
       wholeNumber(1, limits.votersMax),
     )
-    .option(...upFolderOption("; or postgres://… or etcd://…"))
+    .addOption(upFolderOption("; or postgres://… or etcd://…"))
     .option(...firstPortOption)
     .option("--fresh", "start a new cluster, and move the existing data aside; asks first")
     .option("--yes", "don't ask");

@@ -12,7 +12,7 @@ import { type ClusterFile, foundersIn, type GroupChoice } from "../../files/clus
 import { originalOf } from "../../files/copied-folder.ts";
 import { unusable } from "../../files/access.ts";
 import { FolderLock, LockHolder, lockHolder } from "../../files/folder-lock.ts";
-import { emptyName, isVacant } from "../../files/new-folder.ts";
+import { isVacant } from "../../files/new-folder.ts";
 import { votersAfterChanges } from "../../files/peer-keys.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
@@ -69,7 +69,6 @@ export interface RunningCluster extends AsyncDisposable {
 /** Resolves once enough agents listen. Rejects with the reason if they can't, also after Ctrl-C; then nothing keeps running. */
 export async function runCluster(context: CommandContext, options: ClusterOptions): Promise<RunningCluster> {
   const { folder, fresh = false, agents = agentsDefault, choice = {} } = options;
-  if (folder === "") throw emptyName();
   // A wrong command line must not move the old data aside.
   if (fresh) checkQuorums(choice.mechanism ?? "raft", agents, choice);
   const notice = fresh ? undefined : await copyNotice(folder);

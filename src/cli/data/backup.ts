@@ -1,6 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
 
-import { badOption } from "../../core/arguments.ts";
 import { groupDefault } from "../../core/ids.ts";
 import { timeFrom } from "../../core/time-text.ts";
 import { decodeAnchor } from "../../log/fields.ts";
@@ -13,7 +12,7 @@ import { failureFrom } from "../failure.ts";
 import { atActiveReplica } from "../agents/in-database.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
-import { type ConnectionOptions, newCommand, wholeNumber, withConnection } from "../options.ts";
+import { type ConnectionOptions, fileName, newCommand, wholeNumber, withConnection } from "../options.ts";
 import { reachOf } from "../places.ts";
 import { withProgress, backupFollower } from "../terminal/progress.ts";
 import { queryFirst } from "../../client/diagnosis/query-agents.ts";
@@ -35,7 +34,7 @@ export function backupCommand(context: CommandContext): Command {
     "quorate restore monday.snapshot --data restored",
     "quorate backup /backups --every 1d --keep 7   # until Ctrl-C",
   ])
-    .argument("<file>", "the file to write; with --every or --keep: a folder for the files")
+    .argument("<file>", "the file to write; with --every or --keep: a folder for the files", fileName)
     .option("--group <name>", "the group", groupDefault)
     .option("--local", "take one agent's state, even without a leader; the latest decisions may be missing")
     .option("--force", "replace an existing file")
@@ -48,8 +47,6 @@ export function backupCommand(context: CommandContext): Command {
   return context.act(withConnection(command), async (path: string, options: BackupOptions) => {
     const tell = (file: string, report: BackupReport): void =>
       context.result({ file, ...factsOf(report) }, [`${file}: ${described(report)}`]);
-    // An unset variable in a script, which would stand for the current folder.
-    if (path === "") throw badOption("The backup's name is empty.", "Name a file, or with --keep a folder.");
     const { every: everyMs, keep } = options;
     if (everyMs === undefined && keep === undefined) {
       const take = async (): Promise<BackupReport> => (await sourceOf(options, context)).backUpTo(path);

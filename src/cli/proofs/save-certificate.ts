@@ -1,5 +1,5 @@
 /** Gets a certificate from as many agents as have to sign it, checks it, and saves it. */
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 
 import { verifyCertificate } from "../../agent/proofs/certificate.ts";
 import { QuorateError } from "../../core/errors.ts";
@@ -12,7 +12,7 @@ import { mergeCertificates, type ProofVerdict } from "../../proofs/verify.ts";
 import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
 import { openLog, type OpenLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import type { ConnectionOptions } from "../options.ts";
+import { type ConnectionOptions, fileName } from "../options.ts";
 import { agentPlaces } from "../places.ts";
 import { exactText, shownText } from "../input/values.ts";
 import { invalidProof } from "./members-file.ts";
@@ -32,12 +32,6 @@ export function withOut(command: Command): Command {
   return command
     .option("--out <file>", "write it to a file (default: print it)", fileName)
     .option("--force", "replace an existing file");
-}
-
-/** An unset variable in a script would stand for the current folder. */
-function fileName(text: string): string {
-  if (text === "") throw new InvalidArgumentError("The name is empty.");
-  return text;
 }
 
 /** False if it has printed the bytes instead. */

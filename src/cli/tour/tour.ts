@@ -54,7 +54,7 @@ function crashCommand(context: CommandContext): Command {
     "quorate tour crash --mechanism paxos",
     "quorate tour crash --data /tmp/tour --json",
   ])
-    .option(...upFolderOption())
+    .addOption(upFolderOption())
     .option(...fileOption)
     .option(...firstPortOption);
   return context.act(withMechanism(command), async (options: TourOptions) => {
