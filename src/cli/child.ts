@@ -71,14 +71,14 @@ export async function runChild(options: ChildOptions): Promise<number> {
   const isGroup = process.platform !== "win32" && (input !== undefined || !isatty(0));
   lendTerminal();
   const tree = new ProcessTree(isGroup);
-  // Before the start, because a signal may come as soon as the program runs.
-  using _ = forwardSignals(tree, suspender);
-  const { child, stdout } = startChild(options, isGroup);
-  tree.root = child;
   const end = (how: NodeJS.Signals): void => {
     tree.signal(how);
     suspender?.resume();
   };
+  // Before the start, because a signal may come as soon as the program runs.
+  using _ = forwardSignals(tree, end, suspender);
+  const { child, stdout } = startChild(options, isGroup);
+  tree.root = child;
   suspender?.attach(tree);
   let killing: NodeJS.Timeout | undefined;
   const lose = (): void => {
@@ -141,11 +141,7 @@ function cannotRun(program: string, { code, errno = 0, message }: NodeJS.ErrnoEx
 }
 
 /** Until it is disposed, the program gets our signals, stops and continues with us, and is killed if we exit. */
-function forwardSignals(tree: ProcessTree, suspender: Suspender | undefined): Disposable {
-  const passOn = (name: NodeJS.Signals): void => {
-    tree.signal(name);
-    suspender?.resume();
-  };
+function forwardSignals(tree: ProcessTree, end: NodeJS.SignalsListener, suspender?: Suspender): Disposable {
   // It does not end the program, so a suspended one stays suspended.
   const passOnUser = (): void => tree.signal("SIGUSR2");
   const kill = (): void => tree.signal("SIGKILL");
@@ -164,14 +160,14 @@ function forwardSignals(tree: ProcessTree, suspender: Suspender | undefined): Di
   };
   // An outer `quorate`, or `fg`, continues the program together with us.
   const keepSuspended = (): void => void (suspender?.isSuspended === true && suspender.suspend());
-  for (const name of passedOn) process.once(name, passOn);
+  for (const name of passedOn) process.once(name, end);
   process.on("SIGCONT", keepSuspended);
   process.on("SIGUSR2", passOnUser).once("SIGQUIT", quit).once("exit", kill).once("SIGTSTP", stop);
   killers.add(kill);
   return {
     [Symbol.dispose]() {
       killers.delete(kill);
-      for (const name of passedOn) process.off(name, passOn);
+      for (const name of passedOn) process.off(name, end);
       process.off("SIGCONT", keepSuspended);
       process.off("SIGUSR2", passOnUser).off("SIGQUIT", quit).off("exit", kill).off("SIGTSTP", stop);
     },

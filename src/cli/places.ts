@@ -2,7 +2,7 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, relative } from "node:path";
 
-import { QuorateError } from "../core/errors.ts";
+import { badOption } from "../core/arguments.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { dialAddress, formatAddress, isLoopback, requireReach } from "../platform/address.ts";
 import { agentSocketName, findSocketPath, hasSocket } from "../files/socket-path.ts";
@@ -94,10 +94,8 @@ export function credentialsFor(
 export function clusterFolder(data: string | undefined): string {
   const folder = data ?? findDataFolder();
   if (folder === undefined || agentFoldersIn(folder).length === 0) {
-    if (folder !== undefined && isAgentFolder(folder)) {
-      const what = `${folder} is the data folder of a single agent.`;
-      throw new QuorateError("BAD_OPTION", what, { outcome: "notDone", hint: "Name the folder above it." });
-    }
+    if (folder !== undefined && isAgentFolder(folder))
+      throw badOption(`${folder} is the data folder of a single agent.`, "Name the folder above it.");
     throw noAgents(data, "Start one with `quorate up --detach`, or name the folder with --data.");
   }
   return fromHere(folder);

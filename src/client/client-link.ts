@@ -2,9 +2,7 @@
  * A client's connection to one agent, shared by all groups that use that agent. Requests are pipelined: those of one event loop
  * turn leave in one write, and answers come in any order.
  */
-import type { Refusal } from "../core/boundary.ts";
 import { ByteReader, emptyBytes } from "../core/bytes.ts";
-import type { ProgressState } from "../core/decision.ts";
 import { MalformedError, type QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
@@ -24,7 +22,7 @@ import {
 import type { Connection, ConnectionHandler, FrameSource } from "../net/connection.ts";
 import { dial, unreachableAgent } from "../net/dial.ts";
 import { FrameWriter, hasFrame, type Frame, type FrameKind } from "../net/frame.ts";
-import { batchPartMin, type Cancel, type ProposeOptions } from "../net/gateway.ts";
+import { batchPartMin, type Cancel, type GatewayListener, type ProposeOptions } from "../net/gateway.ts";
 import { requestsIn, type Answers, type Questions, type RequestKind } from "../net/requests.ts";
 import type { Welcome } from "../net/handshake.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
@@ -39,11 +37,8 @@ export const overdueLinksMax = 16;
 const overdueLinks = new Set<ClientLink>();
 
 /** A user of the link, for one group. */
-export interface LinkUser {
+export interface LinkUser extends Pick<GatewayListener, "answered" | "refused" | "progressed"> {
   readonly group: string;
-  answered(session: number, sequence: number, answer: Uint8Array): void;
-  refused(session: number, sequence: number, refusal: Refusal): void;
-  progressed(session: number, sequence: number, state: ProgressState): void;
   /** The agent pushed a status change. */
   reported(report: StatusReport): void;
   /** The agent does not host the group, or no longer. */
