@@ -1,6 +1,7 @@
 /** An agent keeps its port across restarts, so the system must not use that port for an outgoing connection meanwhile. */
-import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { freeAddresses, portsToChoose } from "./free-ports.ts";
 
 test("ports for outgoing connections are not chosen, if there are others", () => {
@@ -16,14 +17,14 @@ test("ports for outgoing connections are not chosen, if there are others", () =>
   expect(portsToChoose({ first: 1024, last: 65_535 })).toEqual([]);
 });
 
-test.runIf(process.platform === "linux")(
-  "on this machine such ports are avoided, and none is chosen twice",
-  async () => {
-    const text = readFileSync("/proc/sys/net/ipv4/ip_local_port_range", "utf8");
-    const [first = 0, last = 0] = text.trim().split(/\s+/).map(Number);
-    const ports = (await freeAddresses(50)).map((address) => Number(address.split(":")[1]));
-    expect(new Set(ports).size).toBe(50);
-    const isAll = portsToChoose({ first, last }).length === 0;
-    expect(ports.filter((port) => port >= first && port <= last)).toHaveLength(isAll ? 50 : 0);
-  },
-);
+test("the range that the system reports is avoided, and no port is chosen twice", async () => {
+  const range = vi.spyOn(fs, "readFileSync").mockReturnValueOnce("1024\t19969\n");
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    range.mockRestore();
+    syncBuiltinESMExports();
+  });
+  const ports = (await freeAddresses(20)).map((address) => Number(address.split(":")[1]));
+  expect(new Set(ports).size).toBe(20);
+  expect(Math.min(...ports)).toBeGreaterThan(19_969);
+});

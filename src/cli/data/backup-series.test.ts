@@ -53,11 +53,12 @@ test("scheduled backups wait for a database that is down at their start", async 
   let printed = "";
   const write = (text: string): void => {
     printed += text;
-    interrupts.abort();
+    setImmediate(() => interrupts.abort());
   };
   const args = ["backup", temporaryFolder(), "--every", "1d", "--data", "postgres://127.0.0.1:24599/app"];
   await run(args, { out: { write }, err: { write }, environment: {} }, interrupts.signal);
   expect(printed).toContain("Start it. It is tried again.");
+  expect(interrupts.signal.aborted, "it goes on until Ctrl-C").toBe(true);
 });
 
 test("a single backup that Ctrl-C prevents is no success", async () => {

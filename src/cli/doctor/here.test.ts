@@ -20,6 +20,7 @@ describe("clocks", () => {
     expect(issuesIn(clockFindings({ wallMs: 203, monotonicMs: 201.5 }))).toEqual([]);
     const watch = await watchClocks();
     expect(watch.monotonicMs).toBeGreaterThan(199);
+    expect(watch.wallMs).toBeGreaterThan(100);
   });
 
   test.each([

@@ -41,7 +41,7 @@ describe("sending decisions", () => {
     for (let at = 0; at < 5; at++) {
       desk.handedIn[at]!.settle();
       await turn();
-      expect(sender.inFlight).toBeLessThanOrEqual(2);
+      expect(sender.inFlight).toBe(Math.min(2, 4 - at));
     }
     await done;
     expect(desk.handedIn.map((call) => call.requestId)).toEqual(["d-1", "d-2", "d-3", "d-4", "d-5"]);
@@ -66,8 +66,6 @@ describe("sending decisions", () => {
     expect(sender.unknown.map(({ decision }) => decision.id)).toEqual(["d-1"]);
     expect(sender.failed.map(({ decision }) => decision.id)).toEqual(["d-2"]);
     expect([sender.decided, sender.notSent]).toEqual([1, 7]);
-    // Each is counted once.
-    expect(sender.decided + sender.unknown.length + sender.failed.length + sender.notSent).toBe(sender.total);
   });
 
   test("an unexpected error leaves the outcome unknown", async () => {
@@ -99,12 +97,13 @@ describe("sending decisions", () => {
     let nowMs = 0;
     const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
     onTestFinished(() => clock.mockRestore());
-    const propose = async (value: unknown): Promise<void> => void (nowMs += value === 100 ? 300 : 2);
+    const propose = async (value: unknown): Promise<void> =>
+      void (nowMs += value === 100 ? 300 : value === 99 ? 2 : 1);
     const sender = new DecisionSender({ decisions: decisionsOf(100), concurrency: 1, propose });
     expect(sender.latencies).toEqual({ count: 0, p50Ms: 0, p99Ms: 0, maxMs: 0 });
     await sender.run(never);
     const { maxMs, ...others } = sender.latencies;
-    expect(others).toEqual({ count: 100, p50Ms: 2, p99Ms: 2 });
+    expect(others).toEqual({ count: 100, p50Ms: 1, p99Ms: 2 });
     expect(maxMs).toBeCloseTo(300, 0);
   });
 

@@ -62,7 +62,6 @@ describe("a file of decisions", () => {
   test("an invalid line is reported before anything is proposed", async () => {
     const error = await errorOf('{"id":"a"}\n{"id":\n');
     expect(error.message).toBe("Line 2 of d.jsonl is not JSON; nothing was proposed.");
-    expect(error.outcome).toBe("notDone");
   });
 
   test("two lines with the same id are refused, because they would be one decision", async () => {

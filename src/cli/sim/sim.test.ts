@@ -100,9 +100,12 @@ describe("quorate sim", () => {
   });
 
   it("runs many fresh seeds and sums them up", async () => {
-    const { code, out } = await sim(["--seeds", "3", "--agents", "1", "--seconds", "1", "--json"]);
+    const args = ["--seeds", "3", "--steps", "10", "--json"];
+    const { code, out } = await sim(args);
     expect(code).toBe(exitCodes.ok);
-    expect(JSON.parse(out)).toMatchObject({ seeds: 3, failures: [], interrupted: false });
+    const sums = JSON.parse(out) as { first: number };
+    expect(sums).toMatchObject({ seeds: 3, counts: { steps: 30 }, failures: [], interrupted: false });
+    expect(JSON.parse((await sim(args)).out)).not.toHaveProperty("first", sums.first);
   });
 
   it("ends early with --steps, without checking convergence", async () => {
@@ -289,7 +292,10 @@ describe("quorate sim", () => {
   });
 
   it("handles signals during a run, and not only after it", async () => {
-    expect(await runPlan({ options: drawOptions(7) }, {}, AbortSignal.abort())).toBeUndefined();
+    const ctrlC = new AbortController();
+    // Like a signal, this needs a turn of the event loop.
+    setImmediate(() => ctrlC.abort());
+    expect(await runPlan({ options: drawOptions(7) }, {}, ctrlC.signal)).toBeUndefined();
   });
 
   it("refuses options that exclude each other", async () => {

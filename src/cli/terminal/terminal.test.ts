@@ -66,7 +66,7 @@ describe("widths", () => {
 
   test("a longer text is cut and marked", () => {
     expect(truncated("agent_1", 5)).toBe("agen…");
-    expect(visibleLength(truncated(coloured("bold", "agent_1 leads"), 8))).toBe(8);
+    expect(truncated(coloured("bold", "agent_1 leads"), 8)).toBe(`${coloured("bold", "agent_1")}…`);
   });
 
   test("wide characters take two columns, and combining ones none", () => {
@@ -166,9 +166,11 @@ describe("the live region", () => {
     region.draw(["one", "two"]);
     region.draw(["one", "three"]);
     region.print("something happened");
+    expect(screen.lines).toEqual(["something happened", "one", "three", ""]);
     region.draw(["four"]);
     region.finish();
-    expect(screen.lines).toEqual(["something happened", "four", ""]);
+    region.draw(["five"]);
+    expect(screen.lines).toEqual(["something happened", "four", "five", ""]);
   });
 
   test("the cursor is visible at all times, since Ctrl-Z or a kill may come at any", () => {
@@ -188,7 +190,7 @@ describe("the live region", () => {
     const screen = new Screen(10);
     const region = new LiveRegion(new Printer(screen, {}));
     region.draw(["0123456789abcdef"]);
-    expect(screen.lines[0]!.length).toBeLessThan(10);
+    expect(screen.lines).toEqual(["01234567…", ""]);
   });
 
   test("lines that would scroll off a low terminal are left out", () => {
