@@ -226,7 +226,6 @@ export const electionBugs = [
       this.#takeInputs();`,
     becomes: `      this.#takeInputs();
       this.#wakeDue();`,
-    unseen: "the late member finds out a moment later",
     test: "src/driver/time.test.ts",
     title:
       "pitfall 23: D6: after a stall, a core is woken once with the current time, before it gets the queued messages",

@@ -212,7 +212,6 @@ export const stateBugs = [
   ].map((change) => ({
     pitfall: 72,
     file: "src/state/table.ts",
-    unseen: "simulated members take their digests at the same entries",
     test: "src/state/memtable.test.ts",
     title: "pitfall 72: S51: give the same answers and state, whenever they are encoded",
     ...change,
