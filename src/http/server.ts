@@ -16,6 +16,7 @@ import { notDone, type QuorateError } from "../core/errors.ts";
 import { answer, refuse } from "./api.ts";
 import { Callers } from "./callers.ts";
 import { HttpError, problemOf } from "./problem.ts";
+import { isSecure } from "../net/connection.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { tokenBytes } from "../net/token.ts";
 import { type ClientId, clientIds, deniedStart } from "../state/access.ts";
@@ -217,7 +218,7 @@ function foreignOrigin({ headers, socket }: IncomingMessage, guest: Guest): Quor
     .replace(/:\d+$/, "")
     .replace(/^\[(.*)\]$/, "$1");
   // An agent with keys refuses plain HTTP for every host, and that is the reason to give.
-  const hasKeys = "encrypted" in socket || guest.visitor.objection !== undefined;
+  const hasKeys = isSecure(socket) || guest.visitor.objection !== undefined;
   const isExpected = hasKeys || socket.remoteAddress === undefined || isLoopback(name);
   const isSame = origin === undefined || (URL.canParse(origin) && new URL(origin).host === host);
   if (isExpected) guest.host = host;
