@@ -18,12 +18,15 @@ import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
 
-/** A record holds the size of a script's text, that text, and its code. The key is the checksum of the module that the script was made from. */
+/**
+ * A record holds the size of a script's text, that text, and its code. The key is the checksum of the script's module, because V8
+ * itself compares only lengths.
+ */
 type Records = Map<number, Buffer>;
 
 /** In the file, each record follows its key, its checksum and its size. V8 has no checksum, and would run damaged code. */
 const headerSize = 12;
-/** Each version of Node adds files of 1 to 3 MB. The oldest go. */
+/** Each version of Node adds files of 1 to 4 MB. The oldest go. */
 export const cacheFilesMax = 64;
 /** V8 compiles a function at its first call. By this time, a command has called most of those that it needs. */
 const saveAfterMs = 1000;
@@ -46,7 +49,7 @@ export class CodeCache {
     this.#file = join(folder, `${command}-${process.version}-${process.arch}-${this.#engine}`);
   }
 
-  /** Calls `toScript` only for a new module. For all modules of a command, that would take a tenth of its start. */
+  /** Calls `toScript` only for a new module. For all modules of `quorate get`, that takes about 8 ms. */
   compile(module: Buffer, filename: string, toScript: (module: string) => string): Script {
     this.#stored ??= read(this.#file);
     const key = crc32(module);

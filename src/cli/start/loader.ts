@@ -7,7 +7,7 @@ import type { CodeCache } from "./code-cache.ts";
 type Require = (id: string) => unknown;
 type Body = (require: Require, exports: object, file: string) => void;
 
-/** These take a twelfth of a command's start. Code that every command loads imports them whole, because to import a name is a use. */
+/** Loading these takes about 7 ms, so we wait for their first use. A named import counts as one: common code imports the default. */
 const rarelyUsed = new Set(["node:dns", "node:fs/promises", "node:tls"]);
 
 /** Returns a function that runs the module at a full path, once, and returns its exports. */
