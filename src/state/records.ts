@@ -253,17 +253,15 @@ export class Records {
   }
 
   #isKeyOf(slot: number, bytes: Uint8Array, from: number, to: number): boolean {
-    const { numbers } = this.#pages[slot >> pageBits]!;
-    const slab = this.#slabs.byId[numbers[firstOf(slot) + at.slab]!]!.bytes;
-    const start = numbers[firstOf(slot) + at.from]!;
+    const slab = this.#slabAt(slot)!.bytes;
+    const start = this.#numberAt(slot, at.from);
     return readUint16(slab, start) === to - from && hasAt(slab, start + keyStart, bytes, from, to);
   }
 
   /** Compares the slot's key, or its first `bytesMax`, with `bytes[from … to)`. */
   #compare(slot: number, bytes: Uint8Array, from: number, to: number, bytesMax = 0xffff): number {
-    const { numbers } = this.#pages[slot >> pageBits]!;
-    const slab = this.#slabs.byId[numbers[firstOf(slot) + at.slab]!]!.bytes;
-    const record = numbers[firstOf(slot) + at.from]!;
+    const slab = this.#slabAt(slot)!.bytes;
+    const record = this.#numberAt(slot, at.from);
     const start = record + keyStart;
     return compareKeys(slab, start, start + Math.min(readUint16(slab, record), bytesMax), bytes, from, to);
   }
@@ -311,7 +309,11 @@ export class Records {
   }
 
   #slabAt(slot: number): Slab | undefined {
-    return this.#slabs.byId[this.#pages[slot >> pageBits]!.numbers[firstOf(slot) + at.slab]!];
+    return this.#slabs.byId[this.#numberAt(slot, at.slab)];
+  }
+
+  #numberAt(slot: number, field: number): number {
+    return this.#pages[slot >> pageBits]!.numbers[firstOf(slot) + field]!;
   }
 
   #recordAt(slot: number): VersionedRecord {
@@ -346,7 +348,12 @@ function* snapshotPieces(
   yield writer.finish();
 }
 
-/** Reads the records of a snapshot. Throws `MalformedError`. Sparing the pieces' copy gains 3 % at most. */
+/**
+ * Reads the records of a snapshot. Throws `MalformedError`.
+ *
+ * One array for the whole snapshot makes a start with a million keys 24 % cheaper, because many arrays cause full garbage collections.
+ * But a single record would keep all of it alive. Arrays of 4 MiB gain 8 %, and a reused array for reading 4 %.
+ */
 export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): Steps<Records> {
   const reader = new PieceReader(pieces);
   const head = new ByteReader(reader.take(headBytes));
