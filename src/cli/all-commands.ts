@@ -5,6 +5,13 @@ import type { CommandContext } from "./context.ts";
 /** By name. A command's module is loaded only when it is called, or for the help. */
 type Commands = Readonly<Record<string, () => Promise<(context: CommandContext) => Command>>>;
 
+/** By command. We list them here, so that we know which command an alias needs before we load any. */
+export const aliases: Readonly<Record<string, readonly string[]>> = {
+  put: ["set"],
+  list: ["ls"],
+  delete: ["rm", "del"],
+};
+
 /** Below their headings in the help. */
 export const allCommands: Readonly<Record<string, Commands>> = {
   "Run agents:": {

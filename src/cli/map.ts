@@ -37,9 +37,7 @@ export function putCommand(context: CommandContext): Command {
     "quorate put limits '{\"tokens\": 4096}'",
     "quorate put order 0017 --text     # a text, whatever it looks like",
     "quorate put notes --file notes.txt",
-  ])
-    .alias("set")
-    .argument("<key>", "the key");
+  ]).argument("<key>", "the key");
   withValue(context, command).option(...requestIdOption);
   return useGroup(
     context,
@@ -75,7 +73,6 @@ export function listCommand(context: CommandContext): Command {
     "quorate list user:        # keys that begin so",
     "quorate list --json       # one JSON object per line, with versions",
   ])
-    .alias("ls")
     .argument("[prefix]", "how the keys begin", "")
     .option(...localOption);
   return useGroup(context, command, async ({ log, call }, prefix: string, options: ReadOptions) => {
@@ -99,7 +96,6 @@ export function deleteCommand(context: CommandContext): Command {
     "quorate delete model",
     "quorate transact --if model=17 --delete model    # only if it is still version 17",
   ])
-    .aliases(["rm", "del"])
     .argument("<key>", "the key")
     .option(...requestIdOption);
   return useGroup(context, command, async ({ log, call }, key: string, { requestId }: RetryOptions) => {

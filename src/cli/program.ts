@@ -2,7 +2,7 @@
 import { Command, CommanderError, type Option } from "commander";
 
 import { programVersion } from "../platform/program-version.ts";
-import { allCommands } from "./all-commands.ts";
+import { aliases, allCommands } from "./all-commands.ts";
 import { CommandContext } from "./context.ts";
 import { corrected, namesOf } from "./corrections.ts";
 import { type Failure, failureFrom, showFailure, showStack, exitCodes, usageFailure } from "./failure.ts";
@@ -24,7 +24,7 @@ QUORATE_ACCESS_TOKEN proves who you are, for commands and programs: see quorate 
 QUORATE_DEBUG=1 shows where an error comes from. NO_COLOR=1 switches colours off.
 Guide: docs/cli.md`;
 
-/** Loads only the command that `argv` names, if any. An alias and `completion` need all. */
+/** Loads only the command that `argv` names, if any. `completion` needs all. */
 export async function createProgram(context: CommandContext, argv: readonly string[]): Promise<Command> {
   const named = argv.find((word) => !word.startsWith("-")) ?? "";
   // `quorate backup -v` prints the version. `quorate backup -v file` must not: it would do nothing, and report success.
@@ -36,13 +36,13 @@ export async function createProgram(context: CommandContext, argv: readonly stri
     .addHelpText("after", footer)
     .helpCommand("help [command]", "show help for a command");
   configure(program, context);
-  const isKnown =
-    named !== "completion" && Object.values(allCommands).some((commands) => Object.hasOwn(commands, named));
+  const isNamed = (name: string): boolean => name === named || aliases[name]?.includes(named) === true;
+  const isKnown = named !== "completion" && Object.values(allCommands).flatMap(Object.keys).some(isNamed);
   for (const [title, commands] of Object.entries(allCommands)) {
     for (const [name, load] of Object.entries(commands)) {
-      if (isKnown && name !== named) continue;
-      const create = await load();
-      program.addCommand(inheritSettings(create(context), program).helpGroup(title));
+      if (isKnown && !isNamed(name)) continue;
+      const command = (await load())(context).aliases(aliases[name] ?? []);
+      program.addCommand(inheritSettings(command, program).helpGroup(title));
     }
   }
   return program;

@@ -163,6 +163,10 @@ describe("help", () => {
       expect(names.length === 1).toBe(name !== "completion");
       expect(names).toContain(name);
     }
+    const { commands } = await createProgram(context, ["rm", "key"]);
+    expect(commands.map((command) => [command.name(), ...command.aliases()])).toEqual([
+      ["delete", "rm", "del"],
+    ]);
   });
 
   test("the version is the package's", async () => {
