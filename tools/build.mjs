@@ -16,8 +16,9 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { chunkByUses } from "./chunks.mjs";
 
 const startedAt = new Date();
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -92,27 +93,6 @@ const noValidator = {
       : null,
 };
 
-/**
- * What programs commonly load at their start. The first keeps Node out of the code for browsers. `cli/main` keeps the check of Node's version
- * apart from the code that an old Node can't run.
- */
-const commonUses = [
-  entryPoints.filter((name) => !/^(index|cli|runtime|tools)\b/.test(name)),
-  ["index"],
-  ["runtime/index", "tools/index"],
-  ["raft/index"],
-  ["browser/index"],
-  ["cli/main"],
-  ["cli/command"],
-  ["cli/map"],
-  ["cli/agents/agent"],
-  ["cli/agents/up"],
-  ["cli/gates/gates"],
-  // A program that others bundle as CommonJS can't load commander, so the HTTP API must share no file with the commands.
-  // Keep it last: `chunkByUses` finds it there.
-  ["http/server"],
-];
-
 /** Stack traces still name functions and classes. */
 const keepingNames = {
   compress: { keepNames: { function: true, class: true } },
@@ -125,7 +105,7 @@ const outputFiles = [
   ...(await bundled(entryPoints, [ownCodeOnly, disposeSymbols], {
     chunkFileNames: chunkName,
     codeSplitting: {
-      groups: [{ name: chunkByUses(), debugName: "uses" }],
+      groups: [{ name: chunkByUses(entryPoints), debugName: "uses" }],
       includeDependenciesRecursively: false,
     },
     minify: keepingNames,
@@ -191,8 +171,9 @@ function isUpToDate() {
   if (![stamp, "dist/cli/quorate.cjs", "dist/index.js"].every((path) => existsSync(path))) return false;
   const sources = readdirSync("src", { recursive: true, encoding: "utf8" }).map((name) => join("src", name));
   const settings = readdirSync(".").filter((name) => /^(package|tsconfig).*\.json$/.test(name));
+  const scripts = ["build", "bundle-declarations", "chunks"].map((name) => `tools/${name}.mjs`);
   const builtAt = statSync(stamp).mtimeMs;
-  return ["src", "tools/build.mjs", "tools/bundle-declarations.mjs", ...settings, ...sources].every(
+  return ["src", ...scripts, ...settings, ...sources].every(
     (path) => path.endsWith(".test.ts") || statSync(path).mtimeMs < builtAt,
   );
 }
@@ -266,27 +247,4 @@ function chunkName({ moduleIds }) {
     .map((id) => /src.(\w+)[\\/]/.exec(id.slice(root.length))?.[1] ?? "other")
     .toSorted();
   return `chunks/${folders[Math.floor(folders.length / 2)] ?? "other"}-[hash].js`;
-}
-
-/**
- * Puts modules into one chunk if the same common uses load them. Left alone, Rolldown tells all entry points and commands apart, and an agent
- * loads 90 files at a millisecond each. A module's imports have at least its uses, so chunks form no cycle.
- * @returns {import("rolldown").CodeSplittingNameFunction}
- */
-function chunkByUses() {
-  /** @type {Set<string>[] | undefined} */
-  let loaded;
-  return (id, context) => {
-    loaded ??= commonUses.map((names) => {
-      const found = new Set(names.map((name) => join(root, "src", `${name}.ts`)));
-      for (const each of found)
-        for (const next of context.getModuleInfo(each)?.importedIds ?? []) found.add(next);
-      return found;
-    });
-    const uses = loaded.map((modules) => Number(modules.has(id))).join("");
-    // Commands like `status` need only a few modules of the HTTP API. Folders form no cycle either.
-    if (/^0+1$/.test(uses)) return `http-${basename(dirname(id))}`;
-    // `main.ts` runs a command when it is loaded, so it stays in its own file.
-    return uses.includes("1") && id !== join(root, "src/cli/main.ts") ? uses : null;
-  };
 }

@@ -46,6 +46,18 @@ function textsIn(code: string): string[] {
   return texts.filter((text) => !/^("\..*\.js"|"use strict"|node:url)$/.test(text));
 }
 
+/** The text of a file of the build, and of all that it imports at once. */
+function codeLoadedBy(first: string): string {
+  const found = new Set([first]);
+  let code = "";
+  for (const file of found) {
+    const text = readFileSync(file, "utf8");
+    for (const [, path = ""] of text.matchAll(/(?:from|import)"(\..+?)"/g)) found.add(join(file, "..", path));
+    code += text;
+  }
+  return code;
+}
+
 /** A copy of the package that no other test starts. */
 function installed(): { program: string; cache: string } {
   const folder = temporaryFolder();
@@ -99,6 +111,18 @@ describe.runIf(process.features.require_module)("the loader and its cache", { ti
     const { code, stderr } = await place.runProcess(["put", "k", "v"], "", { NODE_OPTIONS: `-r ${noting}` });
     const loaded = ["net", "tls", "dns", "fs/promises"].filter((name) => stderr.includes(`Module ${name}\n`));
     expect([code, loaded]).toEqual([0, ["net"]]);
+  });
+
+  test("only commands that run agents load an agent's code, and none loads the simulator before it plays", () => {
+    const table = files.find((file) => readFileSync(file, "utf8").includes("Run agents:")) ?? "";
+    const commands = [...readFileSync(table, "utf8").matchAll(/(\w+):async\(\)=>\(await import\(`(.+?)`/g)];
+    const loading = (className: string): unknown[] =>
+      commands
+        .filter(([, , path = ""]) => codeLoadedBy(join(table, "..", path)).includes(`${className}=class`))
+        .map(([, name]) => name);
+    expect(loading("Driver")).toEqual(["tour", "agent", "service"]);
+    expect(loading("SimulatedAgent")).toEqual([]);
+    expect(codeLoadedBy(join(root, "dist/simulator/index.js"))).toContain("SimulatedAgent=class");
   });
 
   test("agents keep their small heap, and yet Node's own compiled code fits", () => {
