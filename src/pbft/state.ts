@@ -102,7 +102,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   readonly statusInterval: Micros;
   readonly transit: Transit;
 
-  // ── durable state, changed only by `fold` in records.ts ──
+  // ── durable state, changed only in records.ts ──
   currentView: ViewRecord = { kind: "standing", view: firstView, isActive: true, numbersThrough: 0 };
   stable: CheckpointProof = firstCheckpoint;
   readonly slots: Map<Sequence, Slot> = new Map();
@@ -115,7 +115,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   sinceSnapshot = 0;
   /** Latest logged time of any batch that was accepted or executed here. */
   newestTime = 0;
-  /** In ascending order. The log starts right after the first one. */
+  /** In ascending order. The log has every entry after the first one. */
   logCheckpoints: LogCheckpoint[] = [];
   /** The journal record of each batch after the first of these checkpoints. */
   executedRecords: RecordNumber[] = [];
@@ -191,7 +191,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   complains = false;
   statusDue: Micros = never;
   statusPause: Micros;
-  /** `executed` in the last status that it sent. */
+  /** `executed` at its last `broadcastStatus`. */
   executedAtStatus = 0 as Sequence;
   /** The peer that it last asked for decisions, so that it asks another one next time. */
   askedPlace: ReplicaIndex = 0;

@@ -90,7 +90,7 @@ export interface TimeFaultOptions {
   readonly loopStalls: Recurring;
   /** A monotonic clock jumps ahead, by `lastsSeconds` on average. */
   readonly clockJumps: Recurring;
-  /** Both clocks of a running agent stop. Then they continue from there, or catch up at once. */
+  /** Both clocks of an agent stop while it runs on. They continue from there; the monotonic one may then catch up at once. */
   readonly clockStalls: Recurring;
 }
 
@@ -210,7 +210,7 @@ export interface SimulationChoices {
   readonly mechanism?: LogMechanism | undefined;
   readonly agents?: number | undefined;
   readonly seconds?: number | undefined;
-  /** `swarm`, the default: no, some or all kinds of faults. `storm`: all kinds, all the time. `light`: no faults and little load, for measuring. */
+  /** `swarm`, the default: no, some or all kinds of faults. `storm`: nearly all kinds at once. `light`: no faults and little load, for measuring. */
   readonly profile?: "swarm" | "storm" | "light" | undefined;
   /** Runs in the scenario's world, without random faults. Of the other choices only `mechanism` applies. */
   readonly scenario?: Scenario | undefined;

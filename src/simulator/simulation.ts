@@ -83,7 +83,7 @@ export interface RunResult {
   readonly counts: RunCounts;
   /** The faults that were injected, in order. */
   readonly misfortunes: readonly InjectedFault[];
-  /** Covers all inputs and outputs, in order. */
+  /** Covers the inputs and the progress of all agents, in order. */
   readonly hash: string;
 }
 

@@ -144,7 +144,7 @@ export class Member {
     if (this.#timer !== undefined) this.#group.events.cancel(this.#timer);
   }
 
-  /** Deletes all that it ever wrote, without its knowledge. From then on it counts as a liar. */
+  /** Crashes it and deletes all that it wrote, without its knowledge. The caller must count it as a liar. */
   loseDisk(): void {
     this.crash();
     this.#journal = this.#emptyJournal();

@@ -84,7 +84,7 @@ export class DiskFaults {
     }
   }
 
-  /** Damages the journal. From its next start on the agent takes no part, until its group removes it and it begins anew. */
+  /** Damages the journal. From its next start on the agent stays out, unless `damage.repaired` is set. */
   rot(agent: SimulatedAgent): void {
     this.#stage.trace?.write("damage", agent.name, { what: "journal", damage: "rot" });
     agent.rot();

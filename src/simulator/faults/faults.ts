@@ -123,7 +123,7 @@ export class Faults {
 
   /**
    * An agent's disk failed and ended it: it restarts as after a crash, unless a scenario does that. Or the agent found damage at its
-   * start and runs on without its group.
+   * start: we repair it, or kill it if this run has no repairs.
    */
   ended(agent: SimulatedAgent, why: StopReason): void {
     const { diskFaults } = this.#stage.options;
@@ -295,7 +295,7 @@ export class Faults {
     this.#stage.trace?.write("memberChange", agent.name, { steps });
   }
 
-  /** While disks are damaged, damaged agents may only be removed and others only added, so that agents without their log stay a minority. */
+  /** While any disk is damaged, we only demote or remove damaged agents and only promote sound ones, so the damaged stay a minority. */
   #isSafeChange(agent: SimulatedAgent, kind: (typeof memberKinds)[number]): boolean {
     if (this.#agents.every(({ damage }) => damage === "none")) return true;
     return (agent.damage === "none") === (kind === "voter");

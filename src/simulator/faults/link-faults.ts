@@ -1,4 +1,4 @@
-/** Link faults: partitions of all shapes, and clogged links. Mostly both ends notice a little later. */
+/** Link faults: partitions of all shapes, and clogged links. A sender mostly notices a cut a little later. */
 import { present } from "../../core/assert.ts";
 import type { Prng } from "../../core/prng.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
@@ -6,7 +6,7 @@ import { lastsOr } from "./recurring.ts";
 import type { Stage } from "../stage.ts";
 import { leaderOf } from "./fault-schedule.ts";
 
-/** Mean time until an end of a link notices that it broke or came back. */
+/** Mean time until an agent notices that a link broke or came back. */
 const noticeSeconds = 0.02;
 
 type LinkFilter = (from: SimulatedAgent, to: SimulatedAgent) => boolean;

@@ -82,13 +82,13 @@ function* act(
   const goesWrong = process.chance(0.1);
   if (!goesWrong || process.chance(0.5)) actions.run(gate, claim);
   yield* process.work(workShare);
-  // Until it has reported the outcome, no other process may decide about the gate.
   hasIt = false;
   if (goesWrong) {
     yield* ask(process, gate, "doubt", { claim, because: "it went wrong" });
     return true;
   }
   const [{ kind }] = yield* ask<GateHoldAnswer>(process, gate, "finish", { claim, receipt: claim });
+  // Others wait for this report before they resolve the gate, so the claim must still hold.
   if (kind === "lost") throw new Violation("runsOnce", `${process.name} held the gate ${gate}, but lost it`);
   return true;
 }

@@ -1,4 +1,4 @@
-/** A running hash of all inputs and outputs of a cluster. */
+/** A running hash of what happens in a run. */
 import { crc32 } from "../../core/checksum.ts";
 import { emptyHash, type Hash128, hashView } from "../../state/hash.ts";
 

@@ -16,7 +16,7 @@ interface CoreWithStatus extends CoreView {
 /** We check followers once in this many entries. */
 const followerShare = 8;
 
-/** Call this after an input that changed an agent's role, term or commit index. */
+/** Call this after an input that changed an agent's role, term or commit index, and after a message of an earlier term. */
 export function checkKnowledge(
   self: number,
   core: CoreWithStatus,

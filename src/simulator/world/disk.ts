@@ -28,7 +28,7 @@ export interface SimulatedDiskOptions {
 }
 
 /**
- * How an operation fails. `error`: with `EIO`; a failed sync loses its data, although it can be read until the next crash. `torn`: the same,
+ * How an operation fails. `error`: with `EIO`; a failed sync loses its data; `afterFailedSync` says what reads show. `torn`: the same,
  * but a write has written a part. `full`: with `ENOSPC`. `crash`: the power fails after the operation, which survives completely, partly or
  * not at all. `lie`: a sync reports success but does nothing.
  */

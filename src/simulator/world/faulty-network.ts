@@ -94,7 +94,7 @@ export class FaultyNetwork {
     for (const parcel of burst) this.#o.events.after(0, () => this.#arrive(from, to, parcel));
   }
 
-  /** Ends loss, repetition, clogs and long delays. Cut directions stay cut. */
+  /** Ends loss, repetition, clogs, spikes and slow agents. Cut directions stay cut. */
   calm(): void {
     this.#faults = false;
     this.delayFactors.clear();

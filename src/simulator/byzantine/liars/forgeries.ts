@@ -138,7 +138,7 @@ function ownWith(known: readonly SignedViewChange[], tools: LiarTools): SignedVi
   return { place, change: tools.signedChange({ ...before.change, prepared: [] }) };
 }
 
-/** A new view that follows from these view changes. They must be in order of place. */
+/** A new view that follows from these view changes. */
 function following(message: NewView, chosen: readonly SignedViewChange[], tools: LiarTools): NewView {
   const changes = chosen.toSorted((one, other) => one.place - other.place);
   const { stable, digests } = planOf(tools.state, changes);
