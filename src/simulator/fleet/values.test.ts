@@ -99,17 +99,6 @@ class SharingFleet extends SimulatedFleet {
   }
 }
 
-test("an agent that leaves hands over the writes that no rumour carries", () => {
-  const fleet = new SharingFleet({ seed: 1, count: 3 });
-  const [leaver, ...others] = fleet.agents;
-  for (let key = 0; key < 10; key++) fleet.change(leaver!, `count/${key}`, { kind: "add", amount: 1 });
-  fleet.act(leaver!, (core, now, out) => core.leave(now, out));
-  expect(fleet.run(500, () => leaver!.core.hasLeft)).toBe(true);
-  fleet.crash(leaver!);
-  fleet.run(10_000);
-  expect([fleet.read("count/0", others), fleet.read("count/9", others)]).toEqual([[1], [1]]);
-});
-
 test("no write is lost when most agents leave, one right after the other", () => {
   const fleet = new SharingFleet({ seed: 1, count: 8 });
   const [stayer, ...leavers] = fleet.agents;

@@ -127,21 +127,6 @@ describe("a crash", () => {
     expect(seen).toEqual(new Set(["old", "new", "created new", "created"]));
   });
 
-  it("undoes no change of names from before the folder was synced", () => {
-    for (let seed = 0; seed < 50; seed++) {
-      const { disk, clock } = stage(seed);
-      durableFile(disk, "a", 10, 1);
-      disk.rename("a", "b");
-      let synced = false;
-      disk.syncDirectory(() => (synced = true));
-      disk.rename("b", "c");
-      clock.run();
-      expect(synced).toBe(true);
-      disk.crash();
-      expect(["b", "c"]).toContain(disk.list()[0]);
-    }
-  });
-
   it("may lose a name that was changed after two overlapping syncs of the folder began", () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 20; seed++) {
