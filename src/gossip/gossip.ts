@@ -183,7 +183,7 @@ export class Gossip implements Core<GossipProtocol> {
   /** Tells many peers at once, since there may be no time for more. Keep waking the core until {@link hasLeft}. */
   leave(now: Now, out: Outbox<GossipProtocol>): void {
     this.#begin(now, out);
-    // Members that went earlier are forgotten earlier, so our ledger must hold their deletions.
+    // Copy the deletions of members that left before us: they are forgotten first, and our old values would return.
     this.values.tidy(now);
     this.membership.leave();
     const times = sendsMax(this.#options.timings.retransmitFactor, this.membership.thereCount);
@@ -340,7 +340,7 @@ export class Gossip implements Core<GossipProtocol> {
     }
   }
 
-  /** Leaves a generation with which an earlier life's value for one of the keys ends. In a new one, repeats our own such writes (G13). */
+  /** Raises our generation if it would keep an earlier life's value alive. After any rise, renews our writes that end with it (G13). */
   #settleGeneration(before: number, keys: readonly string[], now: Now): void {
     if (keys.some((key) => this.values.outlastsItsLife(key))) this.membership.raiseGeneration();
     const { generation } = this.membership.card;

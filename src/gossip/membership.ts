@@ -238,7 +238,7 @@ export class Membership {
 
   /** Raises the incarnation above that of `outranked`, so that peers accept the card (G3). */
   #raiseIncarnation(card: Card, outranked: Incarnation): void {
-    // An earlier life had a faster clock. In its generation, the values that ended with it would be back (G13).
+    // An earlier life had a faster clock. Go beyond its generation, or the values that ended with it would be back (G13).
     const isOtherLife = outranked.generation > card.generation;
     const next = isOtherLife
       ? nextGeneration(outranked)
@@ -292,7 +292,7 @@ export class Membership {
     if (card.address !== before.address && card.generation === before.generation)
       this.#sendCard(before.address, card);
     if (known.kind === "dead" || known.kind === "left") changes.push({ change: "joined", card });
-    // A refutation takes the next generation. A restart does so only if its clock is behind.
+    // The very next generation suggests a refutation by another agent of that name: a restart skips ahead, unless its clock is behind.
     else if (card.generation === before.generation + 1 && card.address !== before.address)
       changes.push({ change: "restarted", card, rival: before.address });
     else if (card.generation > before.generation) changes.push({ change: "restarted", card });

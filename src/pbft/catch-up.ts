@@ -239,7 +239,7 @@ function sendDecisions(state: PbftState, to: ReplicaIndex, decisions: readonly D
   }
   const sent = decisions.slice(0, count);
   state.send(to, { kind: "decisions", decisions: sent }, "bulk");
-  // By the receiver's next status, a busy group has a later checkpoint, so its window would never advance.
+  // Send the proof now: by the receiver's next status a busy group has a later checkpoint, and its window would never advance.
   if (sent.some(({ sequence }) => sequence === state.low)) sendProof(state, to, state.stable, "bulk");
 }
 

@@ -59,7 +59,7 @@ export function resumeCheckpoint(state: PbftState): void {
 export function receiveCheckpoint(state: PbftState, from: ReplicaIndex, vote: StateVote<"checkpoint">): void {
   const { sequence } = vote;
   if (!state.isInWindow(sequence) || !isCheckpoint(sequence, state.limits.checkpointSequences)) return;
-  // We missed a batch. If we waited for our next status, a busy group would leave our window.
+  // We missed a batch. Ask one peer now: by our next status, a busy group would have left our window.
   if (sequence > state.executed + state.limits.inFlightBatchesMax && from === state.askedPlace)
     state.send(from, { kind: "decisionsRequest", after: state.executed }, "urgent");
   addVote(state, from, vote);

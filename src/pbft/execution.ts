@@ -8,7 +8,7 @@ import { persistExecuted } from "./records.ts";
 import { bringsRules } from "./rules.ts";
 import type { PbftState } from "./state.ts";
 
-/** A young view keeps some of its longer timeout. An overloaded group executes a little in each view, and would never stop changing them. */
+/** Progress in a young view keeps a few doublings of the timeout. Otherwise an overloaded group would change views for ever. */
 const youngViewTimeouts = 32;
 const youngViewDoublings = 3;
 

@@ -1,5 +1,5 @@
 /**
- * Limits the bytes that a primary has in flight to what its links carry in good time. A batch has its time when it is proposed, and
+ * Limits the bytes that a primary has in flight to what its links carry in good time. A batch gets its timestamp when it is proposed, and
  * backups refuse one that has waited for `clockDifferenceMsMax` behind others. So on a slow link, requests must wait before that.
  */
 import { limits, microsFromMs, type Micros, type Sequence } from "../core/index.ts";
@@ -14,7 +14,7 @@ export function bytesInTime(bytes: number, took: number): number {
   return Math.max(paceBytesMin, (bytes * flightTime) / Math.max(took, 1));
 }
 
-/** The part of such an amount that links carry within `timeout`. Members see no progress until a request or batch has arrived whole. */
+/** Scales `bytes` per `flightTime` to `timeout`. Members see no progress until a request or batch has arrived whole. */
 export function partWithin(timeout: Micros, bytes: number): number {
   return Math.max(paceBytesMin, (bytes * timeout) / flightTime);
 }

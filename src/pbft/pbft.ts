@@ -419,12 +419,12 @@ function replicaStatuses(state: PbftState): readonly ReplicaStatus[] {
 
 function nextDeadline(state: PbftState): Micros {
   const { newViewDue, statusDue, flushDue } = state;
-  // Falling slack can move this into the past. That would look like lateness, and earn new slack.
+  // When the slack shrinks, this may lie in the past. The driver would take that for lateness, and grant new slack.
   const complaintDue = Math.max(viewChangeDue(state), state.now.monotonic);
   return Math.min(newViewDue, complaintDue, forwardDue(state), statusDue, flushDue) as Micros;
 }
 
-/** A busy agent is late in every turn, so it allows for its slack. Not in a view change: it would leave the next view for good. */
+/** A busy agent is always late, so we allow for its slack. Not during a view change: a false timeout would skip the next view. */
 function wasSuspended({ now, deadline, baseViewChangeTimeout, isActive }: PbftState): boolean {
   return now.monotonic - deadline > baseViewChangeTimeout / 2 + (isActive ? (now.slack ?? 0) : 0);
 }

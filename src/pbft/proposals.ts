@@ -50,7 +50,7 @@ export function propose(state: PbftState, commands: readonly Uint8Array[]): Prop
   return { kind: "accepted", count: commands.length };
 }
 
-/** The commands of each request. A request crosses a link whole, and timeouts can't tell a slow one from a lost one. */
+/** Splits commands into requests. A large request would look lost on a slow link, since it must arrive whole. */
 function partsOf(commands: readonly Uint8Array[], bytesMax: number): Uint8Array[][] {
   const parts: Uint8Array[][] = [];
   let room = 0;
@@ -115,7 +115,7 @@ function mayBeSent(state: PbftState, { proposer, number }: Request): boolean {
 
 function passToPrimary(state: PbftState, waiting: WaitingRequest): void {
   if (!state.isActive && state.progressAt <= state.viewSince) return;
-  // If the others have decided more since we left their view, we may have left alone (B27).
+  // If the others have decided more since we left their view, they may still be in it: send to its primary (B27).
   const primary = primaryOf(state, state.isActive ? state.view : ((state.view - 1) as Term));
   if (state.isPrimary) state.requests.enqueue(waiting);
   else if (primary !== state.place)

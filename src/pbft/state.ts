@@ -180,7 +180,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** When this member entered the view, or asked for it. */
   viewSince = 0 as Micros;
   progressAt = 0 as Micros;
-  /** Recent view changes: `execute` forgets them. Each one doubles the view-change timeout. */
+  /** Recent view changes. Each doubles the view-change timeout; `execute` lowers the count. */
   failedViews = 0;
   /** When this member last broadcast its waiting requests or executed the oldest, and the pause before the next broadcast. */
   forwardedAt = Number.NEGATIVE_INFINITY as Micros;

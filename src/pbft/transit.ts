@@ -23,14 +23,14 @@ export class Transit {
 
   /** Whether to send the message now. If so, it counts as sent. */
   admits(to: ReplicaIndex, message: PbftMessage | PbftPromise, now: Micros): boolean {
-    const load = largeLoadOf(message);
-    if (load === undefined) return true;
-    const sentAt = this.#sentAt.get(load) ?? new Map<string, Micros>();
+    const payload = largePayloadOf(message);
+    if (payload === undefined) return true;
+    const sentAt = this.#sentAt.get(payload) ?? new Map<string, Micros>();
     const key = `${message.kind} ${to}`;
     const before = sentAt.get(key);
     if (before === undefined) this.#newestAt.set(key, now);
     else if (now - Math.max(before, this.#newestAt.get(key)!) < this.#pause) return false;
-    this.#sentAt.set(load, sentAt.set(key, now));
+    this.#sentAt.set(payload, sentAt.set(key, now));
     return true;
   }
 
@@ -40,7 +40,7 @@ export class Transit {
   }
 }
 
-function largeLoadOf(message: PbftMessage | PbftPromise): Batch | Request | undefined {
+function largePayloadOf(message: PbftMessage | PbftPromise): Batch | Request | undefined {
   if (message.kind === "request") return isLarge([message.request]) ? message.request : undefined;
   if (message.kind === "decisions")
     return message.decisions.find(({ batch }) => isLarge(batch.requests))?.batch;

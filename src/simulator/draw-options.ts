@@ -132,8 +132,8 @@ class Swarm {
     const diskFaults = this.#diskFaults(healing === "everybody" && earlierAgents === 0, areFixed);
     const { damage } = diskFaults;
     const quorums = mechanism === "paxos" ? this.#quorums(agents - joiners) : undefined;
-    // An agent that starts from nothing needs a leader that reaches it. With quorums of two, another agent can lead with the hub
-    // alone, and the rest learn nothing. With Raft there may be no leader.
+    // A group converges around a hub only if the hub leads. Raft may elect nobody then, an empty agent needs a leader that reaches
+    // it, and with quorums of two another agent could lead with the hub alone.
     const mayHaveHub = mechanism === "paxos" && areFixed && !happens(damage);
     const hasHub = mayHaveHub && quorumOf(agents, quorums, "replication") > 2 && prng.chance(0.5);
     return {
@@ -155,7 +155,7 @@ class Swarm {
     const settingsChange = prng.chance(0.5);
     const priorities = prng.chance(0.3) ? each(() => prng.between(1, 100)) : [];
     // At most one agent has priority 0: if only such agents were left, the group would have no leader.
-    const isUnwilling = !settingsChange && prng.chance(0.5);
+    const hasPriorityZero = !settingsChange && prng.chance(0.5);
     const leaseShare = prng.chance(0.4) ? prng.pick([1, 0.7, 0.5]) : 0;
     const leases = each(() => prng.chance(leaseShare));
     const haveLeases = leases.includes(true);
@@ -164,7 +164,7 @@ class Swarm {
     const mayJump = hasTimeFaults && !haveLeases;
     return {
       settingsChange,
-      priorities: priorities.map((priority, at) => (isUnwilling && at === 0 ? 0 : priority)),
+      priorities: priorities.map((priority, at) => (hasPriorityZero && at === 0 ? 0 : priority)),
       leases: haveLeases ? leases : [],
       clockDriftMillionths: prng.pick(haveLeases ? [0, 20_000, driftMillionthsMax] : [0, 100, 20_000]),
       suspensions,
@@ -202,7 +202,7 @@ class Swarm {
     };
   }
 
-  /** `repairable`: damaged agents can be removed and added again. Where members change, they must be. */
+  /** `repairable`: damaged agents can be removed and added again. Without that, only runs with fixed members have damage. */
   #diskFaults(repairable: boolean, areMembersFixed: boolean): DiskFaultOptions {
     const prng = this.#prng;
     const always = {

@@ -294,7 +294,7 @@ export class Simulation {
     trace?.write("faultsEnd", undefined, { well: this.#healthy.map((agent) => agent.name) });
     for (const client of this.#clients) client.askLast();
     this.#holders.end();
-    // The time of random runs allows for this pause, but that of scenarios is shorter.
+    // An agent refuses snapshots for a while after a full disk. Scenarios have little time to converge, so we add that pause.
     const pausedUntil = Math.max(events.now, ...this.#healthy.map((agent) => agent.refusesSnapshotsUntil));
     const pauseSeconds = this.#scenario === undefined ? 0 : Math.ceil((pausedUntil - events.now) / 1_000_000);
     const seconds = options.convergeSeconds + pauseSeconds;
@@ -334,18 +334,18 @@ export class Simulation {
     const behind = healthyMembers.filter((agent) => agent.applied !== last);
     if (behind.length > 0)
       return `${behind.map((agent) => agent.name).join(", ")} have not applied entry ${last}`;
-    const silent = this.#healthy.find((agent) => agent.readsWaiting > 0);
-    if (silent !== undefined) return `${silent.name} has not answered all who read from it`;
+    const busy = this.#healthy.find((agent) => agent.readsWaiting > 0);
+    if (busy !== undefined) return `${busy.name} has not answered all who read from it`;
     for (const agent of healthyMembers) {
       this.#stage.history.digest(agent.index, last, present(agent.digest(), "it has applied entries"));
     }
     const healthy = this.#healthy.map(({ index }) => index);
     // Not every agent can become leader while some speak an earlier version, or while only the hub reaches all.
     const { earlierAgents, healing } = this.#stage.options;
-    const areEqual = earlierAgents === 0 && healing !== "hub";
+    const canAllLead = earlierAgents === 0 && healing !== "hub";
     return (
       this.#secondGroup?.missing(healthy) ??
-      (areEqual ? this.#finalRequests.missing(healthyMembers, members) : undefined) ??
+      (canAllLead ? this.#finalRequests.missing(healthyMembers, members) : undefined) ??
       this.#secondGroup?.stalled(healthy)
     );
   }

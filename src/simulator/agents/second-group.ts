@@ -103,7 +103,7 @@ export class SecondGroup {
     throw new Violation("equalDigests", "members of the second group are in different states");
   }
 
-  /** Equal states may also be stuck. So each call proposes a command and complains, until these agents have applied a new entry. */
+  /** Equal states may also be stuck. So each call proposes a command and reports a stall, until these agents apply a new entry. */
   stalled(agents: readonly number[]): string | undefined {
     const applied = Math.min(...agents.map((agent) => this.#hosted[agent]?.applied ?? 0));
     this.#appliedAtEnd ??= applied;
@@ -113,15 +113,15 @@ export class SecondGroup {
   }
 
   #observer(agent: number): GroupObserver {
-    const nobodyAsks = (): void => {};
+    const ignore = (): void => {};
     return {
-      applied: nobodyAsks,
-      refused: nobodyAsks,
-      progressed: nobodyAsks,
-      statusChanged: nobodyAsks,
-      membersChanged: nobodyAsks,
-      restored: nobodyAsks,
-      snapshotNews: nobodyAsks,
+      applied: ignore,
+      refused: ignore,
+      progressed: ignore,
+      statusChanged: ignore,
+      membersChanged: ignore,
+      restored: ignore,
+      snapshotNews: ignore,
       failed: (error) => this.#stage.fail(error),
       ...contradictions(`agent ${agent + 1} in the second group`),
     };

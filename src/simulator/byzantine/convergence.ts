@@ -54,7 +54,7 @@ export function converge(group: ByzantineGroup): void {
 
 /**
  * With further requests, each correct member must reach a new stable checkpoint, and prove a new snapshot if each checkpoint has one.
- * A group that can't still decides, until its window or its disk is full.
+ * `converge` does not show that: without them, a group goes on deciding until its window or its disk is full.
  */
 export function reachCheckpoints(group: ByzantineGroup): void {
   const { events, checker, correct, options, prng } = group;
@@ -79,7 +79,7 @@ function waitFor(group: ByzantineGroup, end: number, missing: () => readonly str
   }
 }
 
-/** An idle group must be silent, unless a member has left the current view alone: it resends its view change. */
+/** An idle group must be silent, unless one member is in a view change on its own: it keeps resending that. */
 export function checkQuiet(group: ByzantineGroup): void {
   if (group.liars.size > 0) return;
   // A message on a slow link may take over a minute, and is then answered.

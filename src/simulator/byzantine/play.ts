@@ -59,12 +59,12 @@ export function playByzantine(seed: number, choices: ByzantineChoices = {}): Byz
   return result;
 }
 
-/** Runs `hardships`, ends the faults and waits for convergence. */
-export function playGroup(group: ByzantineGroup, seed: number, hardships: () => void): ByzantineResult {
+/** Runs `injectFaults`, ends the faults and waits for convergence. */
+export function playGroup(group: ByzantineGroup, seed: number, injectFaults: () => void): ByzantineResult {
   let calmMicros = 0;
   try {
     group.start();
-    hardships();
+    injectFaults();
     calm(group);
     const calmAt = group.events.now;
     converge(group);
@@ -145,8 +145,8 @@ function drawGroup(seed: number, choices: ByzantineChoices): ByzantineGroup {
   // All clocks differ.
   if (isFaulty)
     for (const member of group.members) member.wallError = prng.between(-wallErrorMax, wallErrorMax);
-  const bearable = byzantineQuorum(members).faulty;
-  const liars = choices.liars ?? (prng.chance(0.2) ? 0 : bearable);
+  const tolerated = byzantineQuorum(members).faulty;
+  const liars = choices.liars ?? (prng.chance(0.2) ? 0 : tolerated);
   // At least one correct member must remain.
   selectLiars(group, Math.min(liars, members - 1), choices.lies);
   return group;

@@ -1,6 +1,6 @@
 /**
  * Checks each record that a correct member writes against what the members really have on disk. A skipped step of the protocol
- * rarely splits the log, because several faults must meet for that. Here it shows the first time that it happens.
+ * rarely splits the log, because several faults must meet for that. This check finds it the first time.
  */
 import { unreachable } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes.ts";

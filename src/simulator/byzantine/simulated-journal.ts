@@ -51,11 +51,11 @@ export class SimulatedJournal {
   release(neededFrom: RecordNumber): void {
     if (neededFrom > Math.min(this.#newest.standing, this.#newest.base))
       throw new Violation("recovery", "a member releases its view or base before the next one is on disk");
-    const count = neededFrom - 1 - this.#dropped;
-    const segments = count - (count % this.#segmentRecords);
-    if (segments === 0) return;
-    this.#records = this.#records.slice(segments);
-    this.#dropped += segments;
+    const unneeded = neededFrom - 1 - this.#dropped;
+    const count = unneeded - (unneeded % this.#segmentRecords);
+    if (count === 0) return;
+    this.#records = this.#records.slice(count);
+    this.#dropped += count;
   }
 
   /** `surviving`: the share of the unsynced records that survives, from the first on. */

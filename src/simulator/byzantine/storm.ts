@@ -7,14 +7,14 @@ import type { Member, GroupMessage } from "./member.ts";
 
 type Fault = (group: ByzantineGroup, member: Member, prng: Prng) => void;
 
-/** The next step of a fault. The calm cancels it, because a late change of the primary could free a stuck group. */
+/** Schedules the next step of a fault. `calm` cancels it, because a late change of the primary could free a stuck group. */
 function later(group: ByzantineGroup, micros: number, step: () => void): void {
   group.events.after(micros, () => {
     if (!group.isCalm) step();
   });
 }
 
-function crash(group: ByzantineGroup, member: Member): void {
+function crashOrStart(group: ByzantineGroup, member: Member): void {
   if (member.core === undefined) {
     group.note(`${member.id} starts`);
     member.start();
@@ -111,7 +111,7 @@ function slowLink(group: ByzantineGroup, member: Member, prng: Prng): void {
   if (other !== undefined) group.slow.set(`${member.id} ${other}`, prng.pick([1, 10, 100]));
 }
 
-function hangDisk(group: ByzantineGroup, { id }: Member, prng: Prng): void {
+function slowDisk(group: ByzantineGroup, { id }: Member, prng: Prng): void {
   const micros = prng.pick([200, 20_000, 500_000]);
   group.note(`the disk of ${id} takes ${micros / 1000} ms`);
   group.syncMicros.set(id, micros);
@@ -204,14 +204,14 @@ const faults: readonly Fault[] = [
   dropKinds,
   informOnlyOne,
   informOnlyOne,
-  crash,
+  crashOrStart,
   crashAtRecord,
   leaveBehind,
   suspend,
   cut,
   isolate,
   slowLink,
-  hangDisk,
+  slowDisk,
   setClock,
   resign,
   failAllPower,
@@ -238,8 +238,8 @@ export function storm(group: ByzantineGroup, steps: number): void {
 }
 
 /**
- * Stops as many members for good as the group tolerates, liars first. Each correct member that remains is then needed, and
- * no liar helps with what only it has seen.
+ * Stops as many members for good as the group tolerates, liars first. The group then needs each remaining member, and
+ * can't rely on a liar for a message that only the liar got.
  */
 export function loseTolerated(group: ByzantineGroup): void {
   const { faulty } = byzantineQuorum(group.names.length);
@@ -266,6 +266,6 @@ export function calm(group: ByzantineGroup): void {
     if (member.core === undefined) member.start();
   }
   for (const from of group.names) for (const to of group.names) group.setCut(from, to, false);
-  // Another primary may be a liar.
+  // Sometimes change the view, so that a liar may become the primary.
   if (group.prng.chance(0.5)) resignAll(group);
 }

@@ -1,7 +1,7 @@
 /**
  * Twins (Bano, Sonnino, Chursin, Perelman, Li, Ching and Malkhi, "Twins: BFT Systems Made Robust", 2021): two correct processes with the same
  * name and key act as one faulty member. We try all ways to cut the links in each view. That covers conflicting proposals and votes, and lost
- * memory, without any code for lies. In PBFT the order of primaries is fixed, so instead each member gets the twin once.
+ * memory, without any code for lies. The paper also varies the leaders. PBFT fixes their order, so we vary who has the twin.
  */
 import type { Term } from "../../core/ids.ts";
 import { firstView } from "../../pbft/state.ts";

@@ -24,7 +24,7 @@ export function registerModel(
       const correct = answer(state, input);
       if (output !== undefined && !isSame(output, correct)) return undefined;
       if (input.kind === "write") return input.value;
-      return correct.kind === "cas" && correct.swapped && input.kind === "cas" ? input.to : state;
+      return input.kind === "cas" && state === input.from ? input.to : state;
     },
     keyOf,
     isEager: (_, __, output) => output.kind === "read" || (output.kind === "cas" && !output.swapped),

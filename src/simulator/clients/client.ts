@@ -330,7 +330,7 @@ export class SimulatedClient {
     });
   }
 
-  /** Switches to the given leader. If none is known, we try another agent, once: an agent outside the group never knows a leader, or names an old one forever. */
+  /** Switches to the given leader. Without one we try a random agent, once per retry: ours may have left the group. */
   #switchTo(leader: AgentId | undefined): void {
     if (leader !== undefined) this.#agent = this.#stage.names.indexOf(leader);
     else if (!this.#resendDue) this.#agent = this.#prng.between(0, this.#stage.agents.length - 1);

@@ -17,8 +17,8 @@ export class DiskFaults {
     this.#faults = faults;
   }
 
-  /** Whether agents with failed disks restart by themselves. In a scenario the script restarts them. */
-  get areByChance(): boolean {
+  /** Whether disks fail at random, so that we restart their agents. In a scenario the script does that. */
+  get areRandom(): boolean {
     const { diskFaults, badMoments } = this.#stage.options;
     const { failures, full, damage } = diskFaults;
     return badMoments > 0 || [failures, full, damage].some(happens);

@@ -136,7 +136,7 @@ export class Faults {
     this.counts.diskFailures += 1;
     this.#stage.trace?.write("diskFailure", agent.name);
     // A sync that a scenario made fail may end after its last line.
-    if (this.disks.areByChance || this.#schedule.isOver)
+    if (this.disks.areRandom || this.#schedule.isOver)
       this.#restartLater(agent, lastsOr(diskFaults.failures, 0.5));
   }
 
@@ -210,6 +210,7 @@ export class Faults {
     agent.resume();
   }
 
+  /** Released names, which scripts written as functions may use. */
   readonly hangDisk: DiskFaults["hang"] = (agent, micros) => this.disks.hang(agent, micros);
   readonly rot: DiskFaults["rot"] = (agent) => this.disks.rot(agent);
   readonly partition: LinkFaults["partition"] = (linked) => this.links.partition(linked);

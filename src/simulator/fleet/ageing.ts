@@ -7,7 +7,7 @@ import { disagreements } from "./member-watch.ts";
 import { liveValue, type ReadWatch, textOf } from "./read-watch.ts";
 
 export const ageingNote = "hours pass";
-/** Instead of a day. As in production, it is longer than the hour after which a replaced write is withdrawn. */
+/** A short `forgetMs`. As in production, it exceeds the hour after which a replaced write is withdrawn. */
 export const ageingForgetMs = 4_000_000;
 /** A withdrawal is forgotten after twice that time. */
 const ageingMs = 2 * ageingForgetMs + 400_000;
@@ -44,7 +44,7 @@ export function* ageing(
   }
   const [open] = [
     ...disagreements(fleet),
-    ...present.flatMap((agent) => [...remains(agent, fleet), ...reads.disagreements(agent, fleet)]),
+    ...present.flatMap((agent) => [...leftovers(agent, fleet), ...reads.disagreements(agent, fleet)]),
   ];
   if (open !== undefined) throw new Violation("convergence", `after hours, ${open}`);
 }
@@ -56,7 +56,7 @@ function valueIn(key: string, state: unknown, fleet: SimulatedFleet): string {
 }
 
 /** What the agent should have forgotten. */
-function remains({ id, core }: FleetAgent, { agents }: SimulatedFleet): readonly string[] {
+function leftovers({ id, core }: FleetAgent, { agents }: SimulatedFleet): readonly string[] {
   return agents.flatMap((other) => {
     if (!other.isPresent && core.membership.roster.get(other.id) !== undefined)
       return [`${id} still knows ${other.id}`];

@@ -148,7 +148,7 @@ class StormyFleet {
     }
   }
 
-  /** Ends the faults: leaving agents stop, hanging ones resume. Of those that are down, only the first, the seed, restarts. */
+  /** Ends the faults: leaving agents stop, hanging ones resume. Agents that are down stay down, except the fleet's first agent. */
   *calm(): Steps<void> {
     const { fleet } = this;
     this.note("all is calm");

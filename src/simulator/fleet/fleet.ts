@@ -86,7 +86,7 @@ export class FleetAgent {
   }
 }
 
-/** It names the addresses too, because an agent may have another one by the time that it arrives. */
+/** Has the addresses too, because an agent may move while the packet is on its way. */
 interface Packet {
   readonly from: FleetAgent;
   readonly to: FleetAgent;
@@ -216,7 +216,7 @@ export class SimulatedFleet {
     this.#schedule(agent);
   }
 
-  /** Ends a stall early. Messages that wait for its end stay where they are. */
+  /** Ends a stall early. Waiting messages still arrive only at its original end. */
   resume(agent: FleetAgent): void {
     agent.stalledUntil = 0 as Micros;
     this.trace?.write("resume", agent.id);

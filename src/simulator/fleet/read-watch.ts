@@ -32,7 +32,7 @@ export class ReadWatch {
   }
 }
 
-/** Judged by which lives really run, since the generations are under test. */
+/** The write's value, unless it has ended. We look at the running processes, since the generations are under test. */
 export function liveValue(write: LastWrite, { agents, now }: SimulatedFleet): Json | undefined {
   const { by, during, untilMs = Infinity } = write;
   const hasWriter =

@@ -12,7 +12,7 @@ const keys = ["k", "l"] as const;
 
 interface ObservedWrite {
   readonly key: string;
-  readonly word: Json;
+  readonly state: Json;
   /** How much it adds to a counter. */
   readonly amount: number;
   /** The writer's log position of this write. */
@@ -32,17 +32,17 @@ export class ValueWatch {
     const key = keyOf({ name: kind }, "", random.pick(keys));
     const seenBy = random.pick([undefined, undefined, "majority", "all"] as const);
     fleet.act(agent, (core, now, out) => {
-      const word = saidAfter(core.values, key, change, now);
-      if (word === undefined) return;
-      const through = core.write(key, word, now, out);
+      const state = saidAfter(core.values, key, change, now);
+      if (state === undefined) return;
+      const through = core.write(key, state, now, out);
       const { own } = core.values;
       if (typeof through !== "number" || own === undefined) return;
-      if (kind === "last" && textOf(core.values.stateOf(key)) !== textOf(word))
+      if (kind === "last" && textOf(core.values.stateOf(key)) !== textOf(state))
         throw new Violation("valuesAgree", `${agent.id} writes ${key}, but still reads an earlier write`);
       const { writer, generation } = own;
       const cores = new Set(fleet.agents.map((other) => other.core));
       const amount = change.kind === "add" ? change.amount : 0;
-      this.#written.push({ key, word, amount, writer, generation, through, cores });
+      this.#written.push({ key, state, amount, writer, generation, through, cores });
       if (seenBy !== undefined) core.awaitReceipts(through, seenBy, now, out);
     });
     return `${agent.id}: ${key} ${JSON.stringify(change)}${seenBy === undefined ? "" : `, seen by ${seenBy}`}`;
@@ -73,13 +73,13 @@ export class ValueWatch {
   disagreements(present: readonly FleetAgent[]): readonly string[] {
     const [first, ...others] = present;
     if (first === undefined) return [];
-    const pageOf = ({ core: { values } }: FleetAgent): string =>
+    const contentsOf = ({ core: { values } }: FleetAgent): string =>
       [...values.keys()]
         .toSorted()
         .map((key) => `${key} ${textOf(values.stateOf(key))}`)
         .join("\n");
-    const page = pageOf(first);
-    const differing = others.filter((agent) => pageOf(agent) !== page);
+    const contents = contentsOf(first);
+    const differing = others.filter((agent) => contentsOf(agent) !== contents);
     if (differing.length > 0) return differing.map(({ id }) => `${id} reads other values than ${first.id}`);
     const isKnown = (write: ObservedWrite): boolean => present.some(({ core }) => core.values.has(write));
     const [known, unheard] = [
@@ -89,7 +89,7 @@ export class ValueWatch {
     const lost = known.filter((write) => !isIn(first.core, write));
     return [
       ...lost.map(
-        ({ writer, key, word }) => `${writer} wrote ${JSON.stringify(word)} to ${key}, which is lost`,
+        ({ writer, key, state }) => `${writer} wrote ${JSON.stringify(state)} to ${key}, which is lost`,
       ),
       ...keys.flatMap((name) => {
         const key = keyOf(counterKind, "", name);
@@ -126,9 +126,9 @@ function isEnough(by: SeenBy, count: number, others: number): boolean {
 }
 
 /** Whether the current value of the key includes this write. */
-function isIn({ values }: Gossip, { key, word }: ObservedWrite): boolean {
+function isIn({ values }: Gossip, { key, state }: ObservedWrite): boolean {
   const kind: Kind | undefined = stockKinds.find(({ name }) => name === partsOf(key)?.kind);
   if (kind === undefined) return false;
-  const state = values.read(kind, key);
-  return textOf(kind.lattice.join(state, word)) === textOf(state);
+  const current = values.read(kind, key);
+  return textOf(kind.lattice.join(current, state)) === textOf(current);
 }

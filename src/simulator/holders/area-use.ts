@@ -24,7 +24,7 @@ export function* useAreas(process: HolderProcess, ledger: LeaseLedger, claim: st
     });
     if (answer.kind === "held") {
       process.doing = `has ${areas.join(", ")}`;
-      // A process may pass the line if its earlier life still holds areas.
+      // We don't check the order of the line: a process may skip it if its earlier life still holds areas.
       const grant = { token: answer.token, place: 0, wantedAt, inLineSince: undefined };
       const holding = {
         ...grant,

@@ -63,17 +63,17 @@ function* act(
   claim: string,
   tenure: Tenure,
 ): Coroutine<boolean> {
-  // As in the real client: after a late answer others may already be in doubt. Sometimes the process finds that there is nothing to do yet.
+  // Withdraw after a late answer, as the real client does: others may already be in doubt. Sometimes withdraw by chance.
   if (!tenure.isCertain || process.chance(0.1)) {
     yield* ask(process, gate, "withdraw", { claim });
     return false;
   }
   process.doing = `has the gate ${gate}`;
-  let hasIt = true;
+  let isHolding = true;
   function* renew(): Coroutine {
     for (;;) {
       yield* process.pause(renewalShare);
-      if (!hasIt) return;
+      if (!isHolding) return;
       yield* ask(process, gate, "renew", { claim, ttlMs: process.ttlMs });
     }
   }
@@ -82,7 +82,7 @@ function* act(
   const goesWrong = process.chance(0.1);
   if (!goesWrong || process.chance(0.5)) actions.run(gate, claim);
   yield* process.work(workShare);
-  hasIt = false;
+  isHolding = false;
   if (goesWrong) {
     yield* ask(process, gate, "doubt", { claim, because: "it went wrong" });
     return true;

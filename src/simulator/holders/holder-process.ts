@@ -34,7 +34,7 @@ export interface Instant {
 }
 
 /** Whether the monotonic clocks of agents do nothing worse than drift. Only then do leases last as long as promised. */
-export function areClocksTrue({ clockJumps, clockStalls }: TimeFaultOptions): boolean {
+export function areClocksReliable({ clockJumps, clockStalls }: TimeFaultOptions): boolean {
   return !happens(clockJumps) && !happens(clockStalls);
 }
 
@@ -47,7 +47,7 @@ export class HolderProcess {
   readonly #injectFault: () => void;
   readonly #stage: Stage;
   readonly #clock: AgentClock;
-  readonly #areOthersTrue: boolean;
+  readonly #areAgentClocksReliable: boolean;
   #script: Coroutine | undefined;
   #life = 1;
   #stoppedUntil = 0;
@@ -61,7 +61,7 @@ export class HolderProcess {
     this.#injectFault = () => injectFault(this);
     const { prng, options, events } = stage;
     this.ttlMs = options.holders.ttlMillis;
-    this.#areOthersTrue = areClocksTrue(options);
+    this.#areAgentClocksReliable = areClocksReliable(options);
     const drift = options.clockDriftMillionths / 1_000_000;
     this.#clock = new AgentClock(events, {
       rate: 1 + (prng.unit() * 2 - 1) * drift,
@@ -204,7 +204,7 @@ export class HolderProcess {
 
   /** Whether its clock has run as fast as the agents' clocks since then, except for drift. */
   hasReliableClockSince({ micros }: Instant): boolean {
-    return this.#areOthersTrue && this.#clockStalledUntil <= micros;
+    return this.#areAgentClocksReliable && this.#clockStalledUntil <= micros;
   }
 
   /** Wraps `task`: it runs later if the process is stopped, and never if it has ended. */

@@ -13,7 +13,7 @@ import { GatedActions } from "./gated-actions.ts";
 import { passGate } from "./gate-use.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
 import { useLease, type Resource } from "./lease-use.ts";
-import { areClocksTrue, HolderProcess, type Coroutine } from "./holder-process.ts";
+import { areClocksReliable, HolderProcess, type Coroutine } from "./holder-process.ts";
 import { TaskLedger } from "./task-ledger.ts";
 import { useQueue } from "./task-use.ts";
 import { vote, VoteLedger } from "./vote-use.ts";
@@ -49,7 +49,7 @@ export class Holders {
     this.ledger = new LeaseLedger(events);
     this.#areaLedger = new LeaseLedger(events);
     this.tasks = new TaskLedger(events, firstRules(stage) > 1);
-    const lastsMicros = areClocksTrue(options) ? ttlMillis * 1000 * promisedShare : 0;
+    const lastsMicros = areClocksReliable(options) ? ttlMillis * 1000 * promisedShare : 0;
     this.calls = new ClientCalls(events, "oneLease", (calls) =>
       checkLinearizable(leaseModel, withExpiries(calls, lastsMicros)),
     );
@@ -107,8 +107,7 @@ export class Holders {
   #use(process: HolderProcess, what: Resource): Coroutine {
     this.#uses += 1;
     const name = `${process.name}/${this.#uses}`;
-    // A group with earlier agents follows rules without motions and areas at first.
-    // Processes that vote also attest, in turns.
+    // Rules version 1 has no motions, statements or areas, so we use a gate instead. Voters attest every other time.
     if (what === "vote" && firstRules(this.#stage) > 1)
       return this.#uses % 2 === 0 ? attest(process, this.statements) : vote(process, this.votes);
     if (what === "areas" && firstRules(this.#stage) > 1) return useAreas(process, this.#areaLedger, name);

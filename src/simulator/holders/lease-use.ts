@@ -14,7 +14,7 @@ import { Violation } from "../violation.ts";
 import type { ObservedGrant, LeaseLedger } from "./lease-ledger.ts";
 import { type HolderProcess, type Instant, type Coroutine, Tenure } from "./holder-process.ts";
 
-/** Calls to a lease without a line are also checked against a model (`checking/lease.ts`): a client that finds it taken gives up. */
+/** Without a line, a client that finds the lease taken gives up. We also check such calls against a model (`checking/lease.ts`). */
 const simulatedLeases = {
   lock: { places: 1, hasLine: false },
   turns: { places: 1, hasLine: true },

@@ -1,5 +1,5 @@
 /**
- * Processes affirm, deny and revoke, and ask for verdicts. Any of them sends its earlier statements again, and ends at any step. The first
+ * Processes affirm, deny and revoke, and ask for verdicts. Each may resend its earlier statements, or end at any step. The first
  * is a liar: it signs two statements with one number, signs in another's name, and sends statements that are cut off.
  */
 import type { JsonObject, SignedEnvelope } from "../../attestation/dsse.ts";

@@ -73,7 +73,7 @@ function* take(
   const claim = { id, key, attempt, index, after: value as readonly number[] };
   ledger.claimed(claim);
   const tenure = new Tenure(process, askedAt);
-  // As in the real client: after a late answer another worker may have the task. Sometimes its caller has left.
+  // Decline after a late answer, as the real client does: another worker may have the task. Sometimes decline by chance.
   if (!tenure.isCertain || process.chance(0.1)) {
     const [{ kind }] = yield* ask<HeldAnswer>(process, "decline", { id, token });
     if (kind === "held") ledger.declined(claim);
@@ -125,7 +125,7 @@ function* finish(
 }
 
 /**
- * There is no task to claim. If none is left, each one enqueued before must have been acknowledged, or be a dead letter.
+ * Whether no task is left. Then each task that was enqueued before must have been acknowledged, or be a dead letter.
  * We remove dead letters, so that no task waits for them any more.
  */
 function* isEmpty(process: HolderProcess, ledger: TaskLedger): Coroutine<boolean> {

@@ -65,7 +65,7 @@ function canDecide(agents: Agents): boolean {
   });
 }
 
-/** R12 and R42: with priority 0, only a voter that is alone does, or was before the current change. */
+/** R12, R42. With priority 0, an agent campaigns only if it is the sole voter, or was before the current change. */
 function campaignsByItself(agent: SimulatedAgent, priorities: readonly number[]): boolean {
   const { configuration, previousConfiguration } = agent.mirror.pushed;
   const { voters, outgoing } = configuration.members;

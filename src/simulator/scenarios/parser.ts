@@ -47,7 +47,7 @@ interface Setting {
 }
 
 const allKinds: KindReaders = { ...kinds, conditions: readConditions };
-/** Numbers don't depend on agents. */
+/** Resolves values that don't depend on agents while we parse. */
 const noAgents = new AgentRoles([], () => undefined);
 const agentsUsual = 3;
 const agentsMax = 7;

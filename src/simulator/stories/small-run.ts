@@ -48,7 +48,7 @@ export abstract class SmallRun implements StoryRun {
   abstract converge(): void;
   protected abstract put(agent: Actor, key: string, value: string, told: () => void): void;
 
-  /** Says so if the story has more faults than the mechanism tolerates. */
+  /** A note for the failure report if the story has more faults than the mechanism tolerates. */
   get excess(): string | undefined {
     return undefined;
   }

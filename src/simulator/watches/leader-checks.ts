@@ -14,7 +14,7 @@ interface CoreWithStatus extends CoreView {
 }
 
 /** We check followers once in this many entries. */
-const followerShare = 8;
+const followerCheckEvery = 8;
 
 /** Call this after an input that changed an agent's role, term or commit index, and after a message of an earlier term. */
 export function checkKnowledge(
@@ -24,7 +24,7 @@ export function checkKnowledge(
   mirrors: readonly Mirror[],
 ): void {
   const follows = core.role === "follower" || core.role === "learner";
-  if (follows && core.lastIndex % followerShare !== 0) return;
+  if (follows && core.lastIndex % followerCheckEvery !== 0) return;
   const name = names[self] as AgentId;
   const { pushed } = mirrors[self] as Mirror;
   const { members, peers } = core.status();

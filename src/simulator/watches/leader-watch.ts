@@ -13,7 +13,7 @@ import { Violation } from "../violation.ts";
 const timeoutsMax = 3;
 /** Entries of the leader itself, such as configurations, don't count towards the limit. */
 const ownEntriesMax = 3;
-/** A log knows the size of entries that have left memory only up to the distance of its samples. */
+/** A log samples the sizes of entries that have left memory, so a new leader may miss this many in its count. */
 const overlookedEntriesMax = Math.ceil(pointDistanceBytes / entryHeaderBytes);
 /** How late a message may arrive that was sent before a link broke. Only very few repeats take longer. */
 export function lateMessageMicros({ links }: SimulationOptions): number {
@@ -71,7 +71,7 @@ export class LeaderWatch {
 
   /**
    * One batch may exceed the limit; after that the leader must accept nothing until some entries are committed. It may overlook a
-   * partly committed run, and a few entries from before its election. We estimate the size by the headers, the minimum of an entry.
+   * partly committed run, and a few entries from before its election. We count each entry as a bare header, its minimum size.
    */
   #checkUndecided({ index, name, core }: SimulatedAgent): void {
     const { checker, options } = this.#stage;

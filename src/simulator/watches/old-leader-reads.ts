@@ -31,7 +31,7 @@ export class OldLeaderReads {
 
   #ask(agent: SimulatedAgent, asks: number): void {
     if (asks === 0 || !agent.leads()) return;
-    // The agent checks itself that no answer is stale.
+    // `query` itself checks that the answer is not stale.
     agent.query(question, () => {});
     const [timeoutMs] = this.#stage.options.log.electionTimeoutMs;
     this.#stage.events.after((timeoutMs * 1000) / asksPerTimeout, () => this.#ask(agent, asks - 1));

@@ -84,8 +84,8 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
   /** Withholds some kinds of messages from some members. */
   withholds: ({ prng, others }) => {
     const kinds = new Set(prng.shuffled(withheldKinds).slice(0, 3).flat());
-    const left = new Set(prng.shuffled(others).slice(0, prng.between(1, Math.max(1, others.length - 1))));
-    return (message, to) => (left.has(to) && kinds.has(message.kind) ? nothing : [message]);
+    const victims = new Set(prng.shuffled(others).slice(0, prng.between(1, Math.max(1, others.length - 1))));
+    return (message, to) => (victims.has(to) && kinds.has(message.kind) ? nothing : [message]);
   },
 
   /** Delays proposals by roughly the view change timeout. */

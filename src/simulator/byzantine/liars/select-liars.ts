@@ -103,7 +103,7 @@ function addTwin(group: ByzantineGroup, id: AgentId): void {
   };
 }
 
-/** Sends another state for a proven checkpoint, or another checkpoint. The hashes match, so only the proof can reveal it. */
+/** Sends another state for a proven checkpoint, or another checkpoint. It passes the digest check, so only the proof can reveal it. */
 function forgedSnapshot(taken: TakenSnapshot, prng: Prng): TakenSnapshot {
   const { snapshot, entries } = taken;
   const fewer = entries.slice(0, -1);
