@@ -123,7 +123,7 @@ export class Faults {
 
   /**
    * An agent's disk failed and ended it: it restarts as after a crash, unless a scenario does that. Or the agent found damage at its
-   * start and runs on without its group.
+   * start: we repair it, or kill it if this run has no repairs.
    */
   ended(agent: SimulatedAgent, why: StopReason): void {
     const { diskFaults } = this.#stage.options;
@@ -136,7 +136,7 @@ export class Faults {
     this.counts.diskFailures += 1;
     this.#stage.trace?.write("diskFailure", agent.name);
     // A sync that a scenario made fail may end after its last line.
-    if (this.disks.areByChance || this.#schedule.isOver)
+    if (this.disks.areRandom || this.#schedule.isOver)
       this.#restartLater(agent, lastsOr(diskFaults.failures, 0.5));
   }
 
@@ -210,6 +210,7 @@ export class Faults {
     agent.resume();
   }
 
+  /** Released names, which scripts written as functions may use. */
   readonly hangDisk: DiskFaults["hang"] = (agent, micros) => this.disks.hang(agent, micros);
   readonly rot: DiskFaults["rot"] = (agent) => this.disks.rot(agent);
   readonly partition: LinkFaults["partition"] = (linked) => this.links.partition(linked);
@@ -295,7 +296,7 @@ export class Faults {
     this.#stage.trace?.write("memberChange", agent.name, { steps });
   }
 
-  /** While disks are damaged, damaged agents may only be removed and others only added, so that agents without their log stay a minority. */
+  /** While any disk is damaged, we only demote or remove damaged agents and only promote sound ones, so the damaged stay a minority. */
   #isSafeChange(agent: SimulatedAgent, kind: (typeof memberKinds)[number]): boolean {
     if (this.#agents.every(({ damage }) => damage === "none")) return true;
     return (agent.damage === "none") === (kind === "voter");
