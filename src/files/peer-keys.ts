@@ -240,6 +240,12 @@ export function votersAfterChanges(
   return newest && new Set([...newest.members.keys()].filter((id) => !newest.learners.includes(id)));
 }
 
+/** The peers that the folder's agent would refuse with these keys. Throws `DATA_CORRUPT` and `DATA_VERSION`. */
+export function refusedPeers(dataFolder: string, keys: ReadonlyMap<AgentId, Uint8Array>): readonly string[] {
+  const known = new PeerKeys(dataFolder, { schedule() {}, failed() {}, revoked() {}, refused() {} });
+  return [...keys.keys()].filter((id) => known.objection(id, keys.get(id)) !== undefined);
+}
+
 function newestKnown(dataFolders: readonly string[], group: string): KnownGroup | undefined {
   const known = dataFolders.flatMap((path) => readPeers(join(path, fileName)).groups.get(group) ?? []);
   return known.toSorted((a, b) => b.index - a.index)[0];

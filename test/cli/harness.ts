@@ -283,6 +283,11 @@ export class Workplace implements AsyncDisposable {
     await this.statusWithLeader("--data", folder);
   }
 
+  /** Like `serve`, for one existing agent. It need not find the others. */
+  async serveOne(dataFolder: string): Promise<void> {
+    this.#served.push(await startAgentIn(join(this.folder, dataFolder)));
+  }
+
   /** Stops the agents of `serve`. Their data stays. */
   async stopServing(): Promise<void> {
     await Promise.all(this.#served.splice(0).map(async (agent) => agent.close()));

@@ -3,6 +3,10 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
+import { readAgentFolder } from "../../src/cli/cluster/cluster-folder.ts";
+import { type AgentId, type GroupName, type LogIndex, type Term } from "../../src/core/ids.ts";
+import { clusterIdText } from "../../src/files/cluster-id.ts";
+import { GroupMemory } from "../../src/files/group-memory.ts";
 import type { GroupStatus } from "../../src/net/gateway.ts";
 import { freePort } from "../support/runtime.ts";
 import { Workplace, allGone } from "./harness.ts";
@@ -15,6 +19,36 @@ interface Shown {
     readonly last: number;
     readonly voters: readonly string[];
   }[];
+}
+
+const [first, third] = [join(".quorate", "agent_1"), join(".quorate", "agent_3")];
+
+/** Three stopped agents that have met, and have decided something. */
+async function stoppedCluster(place: Workplace): Promise<void> {
+  await place.serve({ agents: 3 });
+  await place.json(["put", "key", "1"]);
+  await place.stopServing();
+}
+
+/** Replaces the folder of agent_3 by an empty one, with the same address and cluster. */
+async function makeThirdAnew(place: Workplace, as: "founder" | "newcomer"): Promise<void> {
+  const { agents, cluster } = readAgentFolder(third).file;
+  rmSync(third, { recursive: true });
+  const own = ["--id", "agent_3", "--listen", agents[2]!.address, "--data", third];
+  const peers = agents.slice(0, 2).flatMap(({ id, address }) => ["--peer", `${id}=${address}`]);
+  if (as === "newcomer") await place.serveOne(first);
+  const how =
+    as === "founder" ? [...peers, "--cluster", clusterIdText(cluster)] : ["--join", agents[0]!.address];
+  await place.json(["init", ...own, ...how]);
+  await place.stopServing();
+  // A newcomer's status is enough to tell, also for a survivor that has never seen its key.
+  if (as === "newcomer") rmSync(join(first, "peers.json"));
+}
+
+function stopThirdForContradiction(): void {
+  const [from, other, term] = ["agent_1" as AgentId, "agent_2" as AgentId, 1 as Term];
+  const decided = { term, index: 1 as LogIndex };
+  new GroupMemory(third).stop("main" as GroupName, { kind: "leaders", from, other, term, decided });
 }
 
 describe("quorate recover", { timeout: 120_000 }, () => {
@@ -123,6 +157,32 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     await place.json(["put", "later", "1"]);
     const forced = await place.run(["recover", "--data", join(".quorate", followers[0]!), "--force"]);
     expect([forced.code, forced.stderr]).toEqual([1, expect.stringContaining("NOT_LOST")]);
+  });
+
+  test.each<[string, (place: Workplace) => Promise<void> | void]>([
+    ["whose new folder waits to join", async (place) => makeThirdAnew(place, "newcomer")],
+    ["whose new folder lists the founders", async (place) => makeThirdAnew(place, "founder")],
+    ["whose log contradicts the group", stopThirdForContradiction],
+  ])("a member %s does not pass for sound", async (_, spoil) => {
+    await using place = new Workplace();
+    await stoppedCluster(place);
+    await spoil(place);
+    await place.serveOne(third);
+
+    const { stdout } = await place.run(["recover", "--data", first]);
+    expect(stdout).toMatch(/agent_3 answers.*takes no part/);
+    expect(stdout).not.toContain("it can decide");
+    const forced = await place.run(["recover", "--data", first, "--force"]);
+    expect([forced.code, forced.stderr]).toEqual([1, expect.stringMatching(/NOT_LOST\n.*stop agent_3/)]);
+  });
+
+  test("a sound member counts, also if the survivor's list of keys is damaged", async () => {
+    await using place = new Workplace();
+    await stoppedCluster(place);
+    await place.serveOne(third);
+    expect((await place.run(["recover", "--data", first])).stdout).toContain("it can decide");
+    writeFileSync(join(first, "peers.json"), "{");
+    expect((await place.run(["recover", "--data", first])).stdout).toContain("it can decide");
   });
 
   test("a member that wants keys does not pass for lost, and --keys asks it", async () => {

@@ -88,8 +88,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
     for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
     await place.stopServing();
     rot(join(place.folder, ".quorate", "agent_3", "journal"));
-    const damaged = place.start(["agent", "--data", join(".quorate", "agent_3")]);
-    await damaged.shows(/Ctrl-C stops it/);
+    await place.serveOne(join(".quorate", "agent_3"));
 
     const recover = ["recover", "--data", join(".quorate", "agent_1")];
     const { stdout } = await place.run(recover);

@@ -1,13 +1,15 @@
 import type { Command } from "commander";
 
 import { withoutStop } from "../../core/arguments.ts";
-import { groupDefault } from "../../core/ids.ts";
+import { type Address, type AgentId, groupDefault } from "../../core/ids.ts";
 import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import { readIdentity } from "../../files/data-folder.ts";
+import { refusedPeers } from "../../files/peer-keys.ts";
 import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../../files/recover.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
+import { askForKeys } from "../../net/identify-peer.ts";
 import { clusterFileIfAny, isAgentFolder, writeSingleMemberFile } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
@@ -74,7 +76,7 @@ also the other survivors: quorate init --join, quorate members add.`,
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
         ...others.map(
           ({ id, address }) =>
-            `${id} answers, at ${address}: it ${unsound.includes(id) ? "takes no part, and may be damaged" : "is not lost"}`,
+            `${id} answers, at ${address}: it ${unsound.includes(id) ? "takes no part, and may be damaged or new" : "is not lost"}`,
         ),
         ...doubtLines(survivor, answers, "Give valid keys with --keys."),
         "Nothing was changed.",
@@ -121,7 +123,7 @@ function requireLost(
     throw refusal(
       "NOT_LOST",
       "Members that run but take no part may just be busy, so the group may be able to decide.",
-      `If their logs say that they are damaged, stop ${unsound.join(", ")} and repeat this.`,
+      `If their folders are new, or their logs say that they are damaged, stop ${unsound.join(", ")} and repeat this.`,
     );
   }
   throw refusal(
@@ -165,7 +167,7 @@ function startInstead(command: string | undefined): string {
 interface MemberAnswers {
   /** Other members of the same cluster that answer. */
   readonly others: readonly Pick<AgentView, "id" | "address">[];
-  /** Those of `others` that take part in none of the survivor's groups, or don't say so in time. */
+  /** Those of `others` that have a new folder, take part in none of the survivor's groups, or don't say so in time. */
   readonly unsound: readonly string[];
   /** Voters that may be running although they did not answer, and why we can't tell. */
   readonly unasked: ReadonlyMap<string, string>;
@@ -195,9 +197,17 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
       return view.groups.size > 0 ? view : queryAgent(place, answerMsMax, allGroups);
     }),
   );
-  const cluster = clusterIdText(readIdentity(data).cluster);
-  const answering = views.filter(({ id, report }) => report?.cluster === cluster && addresses.has(id));
-  const sound = answering.filter((view) => groups.some(({ group }) => isSound(view.groups.get(group))));
+  const { cluster } = readIdentity(data);
+  const ownCluster = clusterIdText(cluster);
+  const answering = views.filter(({ id, report }) => report?.cluster === ownCluster && addresses.has(id));
+  const at = new Map(answering.map(({ id, address }) => [id as AgentId, address as Address]));
+  // A founder with a new folder differs only in its key. A damaged list of keys must not prevent a recovery.
+  const anew = await askForKeys({ self: agent, cluster, credentials }, at)
+    .then((shown) => refusedPeers(data, shown))
+    .catch((): readonly string[] => []);
+  const sound = answering.filter(
+    (view) => !anew.includes(view.id) && groups.some(({ group }) => isSound(view.groups.get(group))),
+  );
   const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
   const own = new Set<string>(groups.flatMap(({ group, before }) => (before.last > 0 ? [group] : [])));
   const theirs = answering.flatMap((view) => [...view.groups.values()]).filter(({ last }) => last > 0);
@@ -221,7 +231,7 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   };
 }
 
-/** A member that waits for its repair tells no status, and one with a new folder knows no members. */
+/** A member that waits for its repair tells no status, and one that waits to join knows no members. */
 function isSound(status: GroupStatus | undefined): boolean {
   return status !== undefined && takesPart(status) && status.contradiction === undefined;
 }
