@@ -109,6 +109,16 @@ test("a model that waits for a task hears of those that its session has not fini
   expect(await next(new Map([[7, {}]]))).toContain("Your session has not finished task 7");
 });
 
+test("a model does not hear that no task is open if one became ready just after its claim", async () => {
+  const queues = {
+    claim: async () => {},
+    get: async () => ({ ready: 1, claimed: 0, blocked: 0, delayed: 0 }),
+  };
+  expect(await run("next_task", {}, { state: { queues }, tasks: new Map() })).toContain(
+    "Call next_task again",
+  );
+});
+
 test("of subagents that ask for one lock, only the first hears that it has it", async () => {
   const session = { state: {}, locks: new Map(), lockLine: { wait: async () => ({ token: 7 }) } };
   const lock = async () => run("lock", { name: "merge" }, session);

@@ -152,7 +152,8 @@ export const workTools: readonly Tool[] = [
         signal: cancelled,
       });
       if (task === undefined) {
-        const { claimed, blocked, delayed } = await queues.get(name);
+        const { ready, claimed, blocked, delayed } = await queues.get(name);
+        if (ready > 0) return "A task has just become ready. Call next_task again.";
         // The model may have forgotten a task, or missed the answer that gave it one. It must not wait for itself.
         const own = [...session.tasks.keys()].join(", ");
         const yours = own === "" ? "" : ` Your session has not finished task ${own}: see who.`;
