@@ -1,5 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { SessionId } from "../coding/session-name.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
+import { makeMachines } from "../faces/make-machines.ts";
+import { queueFace } from "../faces/queues/queue-face.ts";
+import { standardState } from "../faces/state-kinds.ts";
+import { SmallWorld } from "../faces/test-world.ts";
 import { within } from "../platform/within.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { hostGone, ToolRunner, type McpOptions } from "./server.ts";
@@ -117,6 +122,31 @@ test("a model does not hear that no task is open if one became ready just after 
   expect(await run("next_task", {}, { state: { queues }, tasks: new Map() })).toContain(
     "Call next_task again",
   );
+});
+
+test.each([
+  ["arrived", /^Task \d+ is done/],
+  ["was lost", /^Too late/],
+])("a model whose report %s in an outage learns what became of its task", async (report, words) => {
+  const world = new SmallWorld(makeMachines({ ...standardState }));
+  const { client, connection } = world.join("ann");
+  const queues = queueFace(client, "queues");
+  const lease = { release: async () => {} };
+  const areas = { list: async () => [], tryAcquire: async () => ({ kind: "held", lease }) };
+  const open = async () => ({ log: { state: { areas, queues } } });
+  const session = await ToolSession.open(open as unknown as Open, { kind: "agent" } as SessionId);
+  const id = await world.during(100, queues.enqueue("tasks", "rename login"));
+  await world.during(100, run("next_task", { queue: "tasks" }, session));
+  const decide = world.decide.bind(world);
+  vi.spyOn(world, "decide").mockImplementationOnce((command) => {
+    connection.cut();
+    return report === "arrived" ? decide(command) : new Uint8Array();
+  });
+  await expect(world.during(11_000, run("task_done", { id }, session))).rejects.toThrow("in time");
+  expect(session.takeLost()).toEqual([`task ${id}`]);
+  connection.mend();
+  expect(await world.during(1000, run("task_done", { id }, session))).toMatch(words);
+  await expect(run("task_done", { id }, session)).rejects.toThrow("not yours");
 });
 
 test("of subagents that ask for one lock, only the first hears that it has it", async () => {

@@ -45,6 +45,8 @@ export class ToolSession {
   readonly areas: Map<string, AreaLease> = new Map();
   readonly locks: Map<string, Lease> = new Map();
   readonly tasks: Map<number, { readonly task: Task; readonly area: AreaLease | undefined }> = new Map();
+  /** The model may still report them: the group knows whether another worker has had them since. */
+  readonly lostTasks: Map<number, Task> = new Map();
   readonly gates: Map<string, OpenGate> = new Map();
   readonly beginning: Set<string> = new Set();
   /** The last gate at which `once_begin` failed. The client resends its withdrawal until the group gets it. */
@@ -139,6 +141,7 @@ export class ToolSession {
       // A task that is ending is left to `task_done`.
       if (!isOver || isEnding) continue;
       this.tasks.delete(id);
+      this.lostTasks.set(id, task);
       void area?.release();
     }
     const held = new Set(this.held);

@@ -180,7 +180,7 @@ export const workTools: readonly Tool[] = [
     does: "Finishes a task of yours. With failed, it goes back for another attempt.",
     input: { id: v.pipe(v.number(), v.integer()), failed: omittable(text("Why you could not do it", 300)) },
     run: async ({ id, failed }, { session }) => {
-      const { task, area } = session.tasks.get(id) ?? {};
+      const { task, area } = session.tasks.get(id) ?? { task: session.lostTasks.get(id) };
       if (task === undefined)
         throw badOption(
           `Task ${id} is not yours.`,
@@ -189,6 +189,7 @@ export const workTools: readonly Tool[] = [
       const isDone =
         failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
+      session.lostTasks.delete(id);
       await area?.release();
       if (failed !== undefined)
         return `Task ${id} is given back. It gets another attempt if it has one left.`;
