@@ -270,7 +270,7 @@ async function holdingAnArea(idleMs: number) {
     return (await answer).text;
   };
   await call((session) => session.areas.set("", lease as never));
-  return { lease, runner, call };
+  return { lease, areas, runner, call };
 }
 
 test("after a sleep before or during a call, a session waits a moment for its renewals", async () => {
@@ -293,6 +293,17 @@ test("a sleep does not count as idle time", async () => {
   };
   expect(await check(2, 3_600_000)).toBe("Done.");
   expect(await check(60, 1000)).toMatch(/^You no longer hold src/);
+});
+
+test("a session is not idle because the group can't say when its last hook ran", async () => {
+  const { areas, runner, call } = await holdingAnArea(6000);
+  await vi.advanceTimersByTimeAsync(2000);
+  vi.spyOn(areas, "list").mockRejectedValueOnce(notDone("TIMEOUT", "No answer.", ""));
+  await runner.check();
+  expect(await call()).toBe("Done.");
+  await vi.advanceTimersByTimeAsync(2000);
+  await runner.check();
+  expect(await call()).toMatch(/^You no longer hold src/);
 });
 
 test("closing waits for an earlier close, so that the server does not exit before all is released", async () => {

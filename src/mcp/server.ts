@@ -6,6 +6,7 @@ import * as v from "valibot";
 import type { Worktree } from "../coding/worktree.ts";
 import { thrownMessage } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
+import { isTemporary, isUnreachable } from "../faces/call.ts";
 import { processExists } from "../platform/process-exists.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { controllerUnder } from "../platform/signals.ts";
@@ -104,7 +105,9 @@ export class ToolRunner {
     // Don't wait for the call to fail: by then a receipt is lost, and leases have expired.
     if (this.#runningCount > 0) await this.#ensureAgent();
     if (!this.#isIdle()) return;
-    const silenceMs = await session.hookSilenceMs().catch(() => Infinity);
+    // In an outage we can't tell, and the model may be at work.
+    const assumedMs = (error: unknown): number => (isTemporary(error) || isUnreachable(error) ? 0 : Infinity);
+    const silenceMs = await session.hookSilenceMs().catch(assumedMs);
     this.#activeAtMs = Math.max(this.#activeAtMs, performance.now() - silenceMs);
     if (this.#isIdle()) await this.close();
   }
