@@ -19,6 +19,6 @@ export function whoCommand(context: CommandContext): Command {
     const area =
       given !== undefined && isAbsolute(given) ? (new Worktree(".").areaOf(given) ?? given) : given;
     const activity = await activityInWorktrees(log.state, area, call);
-    context.result(activity, activityLines(activity, shownText));
+    context.result(activity, activityLines(activity, shownText, area));
   });
 }

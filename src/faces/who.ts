@@ -30,10 +30,11 @@ export async function activityIn(
   return { areas: areas.filter((holder) => !holder.areas[0]!.startsWith(sessionAreas)), locks, queues };
 }
 
-/** One sentence for each. `shown` makes the texts of clients safe to print. */
+/** One sentence for each. `shown` makes the texts of clients safe to print. `only`: the area that was asked about. */
 export function activityLines(
   { areas, locks, queues }: Activity,
   shown: (text: string) => string,
+  only: string | undefined,
 ): readonly string[] {
   const lines = [
     ...areas.map((holder) => holderLine(holder, shown)),
@@ -46,7 +47,8 @@ export function activityLines(
     ),
     ...queues.map((queue) => `queue ${shown(queue.name)}: ${taskCounts(queue)}`),
   ];
-  return lines.length > 0 ? lines : ["Nobody works on anything."];
+  if (lines.length > 0) return lines;
+  return [only === undefined ? "Nobody works on anything." : `Nobody holds the area ${shown(only)}.`];
 }
 
 export function taskCounts(queue: QueueState): string {

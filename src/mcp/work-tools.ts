@@ -62,7 +62,7 @@ export const workTools: readonly Tool[] = [
     run: async ({ area }, { session, tree }) => {
       const meant =
         area === undefined || area.startsWith("worktree:") ? area : inAnyWorktree(areasIn(tree, [area])[0]!);
-      const all = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine);
+      const all = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine, meant);
       // One shell command may edit more files than we show, so those come last.
       const isEdit = (line: string): boolean => line.includes(`: ${edited} (`);
       const lines = [...all.filter((line) => !isEdit(line)), ...all.filter(isEdit)];

@@ -262,7 +262,7 @@ test("who, asked about a path, shows its holders in every worktree", slow, async
     const held = async (area: string) => (await ask(area)).match(/(?<= has )\S+/g);
     expect(await held("./src/")).toEqual(["src/auth", "worktree:one/src/auth"]);
     expect(await held("worktree:one")).toEqual(["worktree:one/src/auth"]);
-    expect(await held("docs")).toBeNull();
+    expect(await ask("docs")).toMatch(/^Nobody holds the area docs.$/m);
   }
 });
 
