@@ -1,6 +1,7 @@
 /** Finds the changes in a worktree that no edit tool has made, and who made them, if that is certain. */
 import { Timer } from "../platform/timer.ts";
 import { editMs } from "./edits.ts";
+import { committedAfter } from "./git.ts";
 import type { FileStamp, Worktree } from "./worktree.ts";
 
 /** File systems take their times from a clock that lags by up to one tick of the kernel. */
@@ -93,9 +94,9 @@ export class ChangeWatch {
       });
       // A checkout or rebase after a commit rewrites files, but undoes nothing.
       const isAnyClean = touched.some(([, { isClean }]) => isClean);
-      const committed = isAnyClean ? await this.tree.committedAfter(beforeMs) : undefined;
+      const committed = new Set(isAnyClean ? await committedAfter(this.tree.root, beforeMs) : []);
       const changes = touched
-        .filter(([path, { isClean }]) => !isClean || !committed?.has(path))
+        .filter(([path, { isClean }]) => !isClean || !committed.has(path))
         .flatMap(([path, stamp]) => this.#changeOf(path, stamp, before === undefined) ?? []);
       end();
       this.#dropCalls(({ untilMs }) => untilMs < Infinity);

@@ -60,6 +60,7 @@ export async function putAside(
   return [...stashed, ...undone].filter((path) => !committed?.includes(path));
 }
 
+/** The files of the commits that were made here after that time. Git counts whole seconds. */
 export async function committedAfter(cwd: string, timeMs: number): Promise<readonly string[] | undefined> {
   return filesOfCommits(cwd, Math.ceil(timeMs / 1000), ["-g", "--grep-reflog=^commit"]);
 }

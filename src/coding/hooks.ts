@@ -7,6 +7,7 @@ import { type AreaFace, reserveArea } from "../faces/leases/area-face.ts";
 import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine } from "../faces/who.ts";
+import { grouped } from "../platform/grouped.ts";
 import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
@@ -182,27 +183,24 @@ class HookSession {
   }
 
   async #handleChanges(all: readonly AreaEdit[]): Promise<void> {
+    const holders = all.length > 0 ? await this.#holders() : [];
     // An undone file has nothing left to protect, so it matters only if another session has it.
-    const holders = all.some(({ isUndone }) => isUndone) ? await this.#holders() : [];
     const changes = all.filter(
       ({ area, by, isUndone }) =>
         !isUndone ||
         holders.some(({ holder, token, areas }) => holder !== by && token > 0 && anyOverlap(areas, [area])),
     );
-    const unknown = changes.filter(({ by }) => by === undefined).map(({ area }) => area);
-    if (unknown.length > 0)
-      this.#watch.tell(
-        `Changed by a person or by one of several agents: ${listed(unknown)}. Read it again before you edit it.`,
-      );
-    const shells = new Set(changes.flatMap(({ by }) => by ?? []));
-    await Promise.all(
-      Array.from(shells, async (name) => {
-        const files = changes.filter(({ by }) => by === name).map(({ area }) => area);
-        const elsewhere = inOtherWorktrees(await this.#holders(), name, files).slice(0, filesShownMax);
-        if (elsewhere.length > 0) this.#watch.tell(elsewhere.join("\n"), name);
-        await this.#holdEdited(name, files);
-      }),
-    );
+    const handle = async ([name, those]: [string | undefined, AreaEdit[]]): Promise<void> => {
+      const files = those.map(({ area }) => area);
+      if (name === undefined)
+        return this.#watch.tell(
+          `Changed by a person or by one of several agents: ${listed(files)}. Read it again before you edit it.`,
+        );
+      const elsewhere = inOtherWorktrees(holders, name, files).slice(0, filesShownMax);
+      if (elsewhere.length > 0) this.#watch.tell(elsewhere.join("\n"), name);
+      await this.#holdEdited(name, files);
+    };
+    await Promise.all([...grouped(changes, ({ by }) => by)].map(handle));
   }
 
   /** Between turns no edit is in progress, even one that the user denied: marks them all as finished. */

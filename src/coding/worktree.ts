@@ -11,7 +11,7 @@ import { grouped } from "../platform/grouped.ts";
 import { inBatches } from "../platform/turns.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
-import { committedAfter, gitStatus, putAside, trackedAmong } from "./git.ts";
+import { gitStatus, putAside, trackedAmong } from "./git.ts";
 
 /** With more changed files, checking each after every tool call would take too long. */
 const changesMax = 2000;
@@ -137,11 +137,6 @@ export class Worktree {
     // Git lists a folder only if it is a nested repository.
     const files = [...paths, ...cleaned].filter((path) => !path.endsWith("/"));
     return new Map(await inBatches(files, openFilesMax, async (some) => Promise.all(some.map(stampOf))));
-  }
-
-  /** The files of the commits that were made here after that time. Git counts whole seconds. */
-  async committedAfter(timeMs: number): Promise<ReadonlySet<string>> {
-    return new Set(await committedAfter(this.root, timeMs));
   }
 
   /** The latest time at which a missing file can have been deleted: that changes the folder around it. */
