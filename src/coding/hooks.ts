@@ -73,6 +73,8 @@ export class Hooks {
       },
     );
     const watch = this.#watchOf(event);
+    // The last session with this name may have been killed.
+    if (event.source === "startup") watch.leave(name);
     const session = new HookSession(name, call, watch, this.#watches);
     const servers = nameLeases(holders, name, "server").map((lease) => lease.token);
     if (this.#hasLostServer(call, servers)) watch.tell(serverEnded, name);
