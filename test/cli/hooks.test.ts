@@ -395,6 +395,8 @@ test("the hooks of a worktree find an agent in the same subfolder of the main on
   await using place = new Workplace();
   const session = await project(place);
   git("worktree", "add", "-q", "trees/one");
+  // Git also reads this file after an editor has saved it with CRLF.
+  writeFileSync("trees/one/.git", readFileSync("trees/one/.git", "utf8").replace("\n", "\r\n"));
   const cwd = join(place.folder, "trees/one/app/src");
   mkdirSync(cwd, { recursive: true });
   await place.serve({ data: "app/.quorate" });

@@ -32,7 +32,7 @@ ask() {
 
 # Prints the main worktree of a linked one, as Quorate's commands find it. Fails for a submodule, which has no commondir.
 main_of() {
-  cd "$1" && cd "$(sed -n 's/^gitdir: //p' .git)" && common=$(cat commondir) && cd "$common" || return
+  cd "$1" && cd "$(sed -n 's/^gitdir: //p' .git | tr -d '\\r')" && common=$(cat commondir) && cd "$common" || return
   named=$(sed -n 's/^[[:space:]]*worktree = //p' config)
   case \${PWD##*/} in .*) named=\${named:-..} ;; esac
   cd "\${named:-.}" && pwd
