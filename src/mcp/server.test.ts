@@ -1,5 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { SessionId } from "../coding/session-name.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
+import { makeMachines } from "../faces/make-machines.ts";
+import { queueFace } from "../faces/queues/queue-face.ts";
+import { standardState } from "../faces/state-kinds.ts";
+import { SmallWorld } from "../faces/test-world.ts";
 import { within } from "../platform/within.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { hostGone, ToolRunner, type McpOptions } from "./server.ts";
@@ -107,6 +112,41 @@ test("a model that waits for a task hears of those that its session has not fini
   const next = async (tasks: Map<number, object>) => run("next_task", {}, { state: { queues }, tasks });
   expect(await next(new Map())).toContain("1 waiting. Call again");
   expect(await next(new Map([[7, {}]]))).toContain("Your session has not finished task 7");
+});
+
+test("a model does not hear that no task is open if one became ready just after its claim", async () => {
+  const queues = {
+    claim: async () => {},
+    get: async () => ({ ready: 1, claimed: 0, blocked: 0, delayed: 0 }),
+  };
+  expect(await run("next_task", {}, { state: { queues }, tasks: new Map() })).toContain(
+    "Call next_task again",
+  );
+});
+
+test.each([
+  ["arrived", /^Task \d+ is done/],
+  ["was lost", /^Too late/],
+])("a model whose report %s in an outage learns what became of its task", async (report, words) => {
+  const world = new SmallWorld(makeMachines({ ...standardState }));
+  const { client, connection } = world.join("ann");
+  const queues = queueFace(client, "queues");
+  const lease = { release: async () => {} };
+  const areas = { list: async () => [], tryAcquire: async () => ({ kind: "held", lease }) };
+  const open = async () => ({ log: { state: { areas, queues } } });
+  const session = await ToolSession.open(open as unknown as Open, { kind: "agent" } as SessionId);
+  const id = await world.during(100, queues.enqueue("tasks", "rename login"));
+  await world.during(100, run("next_task", { queue: "tasks" }, session));
+  const decide = world.decide.bind(world);
+  vi.spyOn(world, "decide").mockImplementationOnce((command) => {
+    connection.cut();
+    return report === "arrived" ? decide(command) : new Uint8Array();
+  });
+  await expect(world.during(11_000, run("task_done", { id }, session))).rejects.toThrow("in time");
+  expect(session.takeLost()).toEqual([`task ${id}`]);
+  connection.mend();
+  expect(await world.during(1000, run("task_done", { id }, session))).toMatch(words);
+  await expect(run("task_done", { id }, session)).rejects.toThrow("not yours");
 });
 
 test("of subagents that ask for one lock, only the first hears that it has it", async () => {
@@ -230,7 +270,7 @@ async function holdingAnArea(idleMs: number) {
     return (await answer).text;
   };
   await call((session) => session.areas.set("", lease as never));
-  return { lease, runner, call };
+  return { lease, areas, runner, call };
 }
 
 test("after a sleep before or during a call, a session waits a moment for its renewals", async () => {
@@ -253,6 +293,17 @@ test("a sleep does not count as idle time", async () => {
   };
   expect(await check(2, 3_600_000)).toBe("Done.");
   expect(await check(60, 1000)).toMatch(/^You no longer hold src/);
+});
+
+test("a session is not idle because the group can't say when its last hook ran", async () => {
+  const { areas, runner, call } = await holdingAnArea(6000);
+  await vi.advanceTimersByTimeAsync(2000);
+  vi.spyOn(areas, "list").mockRejectedValueOnce(notDone("TIMEOUT", "No answer.", ""));
+  await runner.check();
+  expect(await call()).toBe("Done.");
+  await vi.advanceTimersByTimeAsync(2000);
+  await runner.check();
+  expect(await call()).toMatch(/^You no longer hold src/);
 });
 
 test("closing waits for an earlier close, so that the server does not exit before all is released", async () => {

@@ -62,7 +62,7 @@ export const workTools: readonly Tool[] = [
     run: async ({ area }, { session, tree }) => {
       const meant =
         area === undefined || area.startsWith("worktree:") ? area : inAnyWorktree(areasIn(tree, [area])[0]!);
-      const all = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine);
+      const all = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine, meant);
       // One shell command may edit more files than we show, so those come last.
       const isEdit = (line: string): boolean => line.includes(`: ${edited} (`);
       const lines = [...all.filter((line) => !isEdit(line)), ...all.filter(isEdit)];
@@ -152,7 +152,8 @@ export const workTools: readonly Tool[] = [
         signal: cancelled,
       });
       if (task === undefined) {
-        const { claimed, blocked, delayed } = await queues.get(name);
+        const { ready, claimed, blocked, delayed } = await queues.get(name);
+        if (ready > 0) return "A task has just become ready. Call next_task again.";
         // The model may have forgotten a task, or missed the answer that gave it one. It must not wait for itself.
         const own = [...session.tasks.keys()].join(", ");
         const yours = own === "" ? "" : ` Your session has not finished task ${own}: see who.`;
@@ -179,7 +180,7 @@ export const workTools: readonly Tool[] = [
     does: "Finishes a task of yours. With failed, it goes back for another attempt.",
     input: { id: v.pipe(v.number(), v.integer()), failed: omittable(text("Why you could not do it", 300)) },
     run: async ({ id, failed }, { session }) => {
-      const { task, area } = session.tasks.get(id) ?? {};
+      const { task, area } = session.tasks.get(id) ?? { task: session.lostTasks.get(id) };
       if (task === undefined)
         throw badOption(
           `Task ${id} is not yours.`,
@@ -188,6 +189,7 @@ export const workTools: readonly Tool[] = [
       const isDone =
         failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
+      session.lostTasks.delete(id);
       await area?.release();
       if (failed !== undefined)
         return `Task ${id} is given back. It gets another attempt if it has one left.`;
