@@ -185,7 +185,8 @@ class HookSession {
   }
 
   async #handleChanges(all: readonly AreaEdit[]): Promise<void> {
-    const holders = all.length > 0 ? await this.#holders() : [];
+    const needsHolders = all.some(({ by, isUndone }) => by !== undefined || isUndone);
+    const holders = needsHolders ? await this.#holders() : [];
     // An undone file has nothing left to protect, so it matters only if another session has it.
     const changes = all.filter(
       ({ area, by, isUndone }) =>

@@ -23,6 +23,7 @@ export const ttlMs = 10_000;
 /** How long we wait for late renewals. It covers an election, or a start of the agents. */
 const renewalMsMax = 4000;
 const renewalCheckMs = 50;
+const lostTasksMax = 100;
 
 /** An action that the model runs behind a gate. */
 export interface OpenGate {
@@ -142,6 +143,7 @@ export class ToolSession {
       if (!isOver || isEnding) continue;
       this.tasks.delete(id);
       this.lostTasks.set(id, task);
+      if (this.lostTasks.size > lostTasksMax) this.lostTasks.delete(this.lostTasks.keys().next().value!);
       void area?.release();
     }
     const held = new Set(this.held);
