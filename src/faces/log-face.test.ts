@@ -3,9 +3,16 @@
  * time, through an agent that does not lead.
  */
 import { describe, expect, it, vi } from "vitest";
+import { GroupHub } from "../agent/group-hub.ts";
+import { LocalGateway } from "../agent/local-gateway.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
+import { groupName } from "../core/ids.ts";
 import type { Gateway } from "../net/gateway.ts";
+import { systemClock } from "../platform/clock.ts";
+import { LoopScheduler } from "../platform/scheduler.ts";
+import { GroupClient } from "./group-client.ts";
 import { LogHandle } from "./log-face.ts";
+import { unknownStatus } from "./status-board.ts";
 import { SmallWorld } from "./test-world.ts";
 
 async function follower(isMember: boolean) {
@@ -13,6 +20,7 @@ async function follower(isMember: boolean) {
   const { client, connection } = small.join("ann");
   const log = new LogHandle({ client, name: "small", mechanism: "raft", kinds: {}, isMember });
   await small.during(50, log.propose("opens the session"));
+  vi.spyOn(connection, "status").mockReturnValue(unknownStatus("small", "raft"));
   const forward = connection.propose.bind(connection);
   const propose = vi.spyOn(connection as Gateway, "propose").mockImplementation((commands, options) => {
     if (options?.onlyAsLeader !== true) return forward(commands);
@@ -78,4 +86,22 @@ describe.each([
     connection.mend();
     await expect(append(ids.at(-1)!)).rejects.toMatchObject({ outcome: "unknown" });
   });
+});
+
+it("resolves a first append to false at once if the member's group is not up, as during a repair", async () => {
+  const scheduler = new LoopScheduler();
+  const hub = new GroupHub(groupName("main"), systemClock, scheduler);
+  const client = new GroupClient({ gateway: new LocalGateway(hub, scheduler), proposer: "ann" });
+  await using log = new LogHandle({ client, name: "main", mechanism: "raft", kinds: {}, isMember: true });
+  expect(await log.appendEntries(["x"])).toBe(false);
+  expect(await log.appendEntries(["x"], { ...call, timeoutMs: 1 })).toBe(false);
+});
+
+it("keeps an outcome unknown if the member's group stops before the retry", async () => {
+  const { small, connection, log } = await follower(true);
+  const append = () => small.during(100, log.appendEntries(["x"], { ...call, timeoutMs: 50 }));
+  connection.cut();
+  await expect(append()).rejects.toMatchObject({ outcome: "unknown" });
+  vi.spyOn(connection, "status").mockReturnValue(undefined);
+  await expect(append()).rejects.toMatchObject({ outcome: "unknown" });
 });

@@ -165,11 +165,13 @@ export class LogHandle<S> implements Log<S> {
 
   /** Whether a command with the call's request id was applied, or is on its way from this handle. */
   async #isRetry(call: CheckedCall): Promise<boolean> {
-    const { session, questions } = this.#client;
+    const { gateway, session, questions } = this.#client;
     if (call.isFirst === true) return false;
     if (session.isSending(call.requestId)) return true;
     // Programs rely on a prompt `false` while there is no quorum. So we wait for one only if they repeat a call.
     const at = this.#isInDoubt(call) ? "linearizable" : "local";
+    // A member that is starting, under repair or stopped has no status, and answers no local read.
+    if (at === "local" && this.#isMember && gateway.status() === undefined) return false;
     try {
       return (await learn(questions, call.requestId, call, at)).kind !== "unknown";
     } catch (error) {
