@@ -1,6 +1,4 @@
-/**
- * Commands, queries and watches of the state machines for leases, gates and queues, which keep their state in tables.
- */
+/** Commands, queries and watches of the state machines that keep rows in a table: all built-in kinds except the map. */
 import { type ByteWriter, emptyBytes } from "../core/bytes.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { MachineChange } from "../core/machine.ts";

@@ -1,6 +1,6 @@
 /**
  * State machines whose state consists of rows: plain data, sorted by key. Unlike with `defineMachine`, the cost of a
- * command does not grow with the state. Leases, gates and queues use this.
+ * command does not grow with the state. All built-in kinds except the map use this.
  */
 import {
   type ApplyContext,

@@ -81,7 +81,7 @@ export interface QueueFace<V = Json> {
   deadLetters(queue: string, call?: ReadCall): Promise<readonly DeadLetter<V>[]>;
   /**
    * Adds a dead letter again as a new task, at the end of the queue. Resolves to its new id, or to undefined if there
-   * is no such dead letter. It keeps its id if others wait for it.
+   * is no such dead letter. It keeps its id if it waits for other tasks, or others wait for it.
    */
   retry(queue: string, id: number, call?: Call): Promise<number | undefined>;
   /** Deletes a dead letter. Resolves to false if there is none with this id. */
