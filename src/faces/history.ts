@@ -112,7 +112,7 @@ export class History {
       // oxlint-disable-next-line no-await-in-loop -- once for each session
       const client =
         session < index ? (this.#sessions.get(session) ?? (await this.#lookUp(session, wait))) : "";
-      commands.push({ index, timeMs, ...what, ...wayOf(client), applied });
+      commands.push({ index, timeMs, ...what, ...authenticationOf(client), applied });
     }
     return { commands, next };
   }
@@ -157,7 +157,7 @@ function openerOf({ bytes }: Run): ClientId {
   return entryKind(bytes, 0) === "openSession" ? clientIn(entryPayload(bytes, 0)) : "";
 }
 
-function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
+function authenticationOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
   const proof = proofOf(client);
   if (proof === undefined) return { via: client === "agent" || client === "local" ? client : "unknown" };
   return { via: proof.tokenHash === undefined ? "certificate" : "token", proven: proof.name };

@@ -97,9 +97,9 @@ export function statementFace(client: GroupClient, machine: string): StatementFa
     return [details, read] as const;
   };
   return {
-    affirm: async (about, options) => state(table, about, { verdict: "affirm" }, options),
+    affirm: async (about, options) => attest(table, about, { verdict: "affirm" }, options),
     deny: async (about, reason, options) =>
-      state(table, about, { verdict: "deny", reason: checkReason(reason) }, options),
+      attest(table, about, { verdict: "deny", reason: checkReason(reason) }, options),
     add: async (signed, call) => {
       if (!isRecord(signed))
         throw badOption(`The statement is ${shown(signed)}.`, "Give a signed statement.");
@@ -149,7 +149,7 @@ export function statementFace(client: GroupClient, machine: string): StatementFa
   };
 }
 
-async function state(
+async function attest(
   table: TableClient,
   about: About,
   said: Pick<Statement, "verdict" | "reason">,

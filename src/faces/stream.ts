@@ -49,7 +49,7 @@ function iterate<T>(
         if (signal?.aborted === true && !isSameEntry(before, item)) return undefined;
         yield (before = item);
       }
-      // A stream that reads this one may have dropped items after the end.
+      // Report no progress after the end: a stream that wraps this one may have dropped the last items.
       if (!hasLeft && signal?.aborted !== true && !attempts.isClosed) pull.handled?.();
     }
     return undefined;

@@ -178,7 +178,7 @@ export class TableClient<Row extends object = object> {
     isMeant: (news: News) => boolean = () => true,
   ): AsyncIterable<News & { readonly index: number }> {
     const read = (change: MachineChange): News & { readonly index: number } => {
-      return { ...toldIn<News>(change).news, index: change.index };
+      return { ...decodeNews<News>(change).news, index: change.index };
     };
     const watch = {
       machine: this.machine,
@@ -213,7 +213,7 @@ export class TableClient<Row extends object = object> {
     let running: Attempt<void> | undefined;
     let isCancelled = false;
     const look = this.#looking(topic, after, (changes, attempt) => {
-      heard(changes.map((change) => toldIn<News>(change)));
+      heard(changes.map((change) => decodeNews<News>(change)));
       // In a later turn: most callers cancel once they have their news.
       this.client.clock.idle(() => attempt.start());
     });
@@ -254,7 +254,7 @@ export function endsTheWait({ code }: QuorateError): boolean {
   return code === "ABORTED" || code === "CLOSED" || code === "DENIED";
 }
 
-function toldIn<News>({ index, bytes }: MachineChange): TableNews<News> {
+function decodeNews<News>({ index, bytes }: MachineChange): TableNews<News> {
   const { key, value = emptyBytes } = decodeMapChange(bytes);
   return { topic: key, index, news: decodeJson(value) as News };
 }

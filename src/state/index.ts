@@ -74,7 +74,7 @@ export {
   type ReleaseAnswer,
   type RenewAnswer,
 } from "./leases.ts";
-export { motionError } from "./motion-fields.ts";
+export { motionError, type Asked, type GivenBallot } from "./motion-fields.ts";
 export { motionParts, motionTopic, type CastAnswer, type MotionState, type OpenAnswer } from "./motions.ts";
 export {
   queueParts,
@@ -102,5 +102,3 @@ export {
   encodeProposal,
   type Learned,
 } from "./proposals.ts";
-export type { Asked } from "./motion-fields.ts";
-export type { GivenBallot } from "./motion-fields.ts";

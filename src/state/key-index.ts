@@ -21,7 +21,7 @@ export class KeyIndex {
    * used.
    */
   #cells: Int32Array;
-  /** Hash and slot of each key that was added, but has no cell yet. Cache misses overlap if we look up many cells in one loop. */
+  /** Hash and slot of each key that was added, but has no cell yet. We insert them in batches, so that their cache misses overlap. */
   readonly #waiting: number[] = [];
   #waitingLength = 0;
   count: number = 0;

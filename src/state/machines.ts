@@ -116,7 +116,7 @@ export class Machines implements RulesView {
   #use(rules: Rules, used?: ReadonlyMap<string, number>): void {
     this.#rules = rules;
     for (const named of this.all) {
-      // A program without `earlier` migrates without new rules. Going back from its version would migrate the state twice.
+      // A program without `earlier` migrates the state without new rules. Keep that version, or the state would be migrated twice.
       const reached = Math.min(used?.get(named.name) ?? noVersion, named.machine.version);
       named.versionByRules = versionUnder(rules, named);
       named.version = Math.max(named.versionByRules, reached);

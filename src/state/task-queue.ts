@@ -140,12 +140,12 @@ export class TaskQueue {
     const content: TaskContent = after.length > 0 ? { value, queue, after } : { value, queue };
     if (this.#isVersion2) this.#table.set(contentKey(id), content);
     else this.#table.set(valueKey(queue, id), { value });
-    for (const other of after) this.#letWait(other, { queue, id });
+    for (const other of after) this.#addDependency(other, { queue, id });
     this.#lineUp(undefined, task);
     return id;
   }
 
-  #letWait(id: number, waiting: DependentTask): void {
+  #addDependency(id: number, waiting: DependentTask): void {
     const found = findTask(this.#table, this.#name, id);
     assert(found !== undefined, "S35: only a command for a task itself ends it");
     const { queue, task } = found;
@@ -230,28 +230,25 @@ export class TaskQueue {
     this.#table.delete(contentKey(task.id));
     this.#table.delete(valueKey(this.#name, task.id));
     if (task.state !== "dead") this.#unblockNext(task);
-    this.#tellWaiting(task);
+    this.#updateDependents(task);
   }
 
-  /** Tells the tasks that wait for this one, in all queues. */
-  #tellWaiting({ id, state }: Task): void {
+  /** This task has ended: updates the tasks that wait for it, in all queues. */
+  #updateDependents({ id, state }: Task): void {
     const queues = new Map<string, TaskQueue>([[this.#name, this]]);
     for (const { key, value } of this.#table.rows<DependentTask>(afterPrefix(id), limits.taskWaitersMax)) {
       this.#table.delete(key);
       // Loading a queue removes no task, so this does not recurse.
       const queue = queues.get(value.queue) ?? new TaskQueue(this.#table, value.queue, this.#context);
       queues.set(value.queue, queue);
-      queue.#waitsForOneLess(
-        value.id,
-        state === "dead" ? `Task ${id}, which it waited for, was removed.` : "",
-      );
+      queue.#endDependency(value.id, state === "dead" ? `Task ${id}, which it waited for, was removed.` : "");
     }
     queues.delete(this.#name);
     for (const queue of queues.values()) queue.save();
   }
 
   /** One dependency has ended. With a `reason`, the task becomes a dead letter. */
-  #waitsForOneLess(id: number, reason: string): void {
+  #endDependency(id: number, reason: string): void {
     const before = taskOf(this.#table, this.#name, id);
     // It was given up and removed.
     if (before === undefined) return;

@@ -177,7 +177,7 @@ class UndoRecorder implements ProxyHandler<object> {
     for (let at = target.length - 1; at >= end; at--) this.#logUndo(target, String(at));
   }
 
-  /** The data behind a view, because copying it is faster. Storing the view instead would change what `indexOf` gives for stored commands. */
+  /** The data behind a view. We store that, because it is faster to copy, and commands in old logs rely on what `indexOf` then returns. */
   #unwrapped(value: unknown): unknown {
     return typeof value === "object" && value !== null ? (this.#dataOf.get(value) ?? value) : value;
   }

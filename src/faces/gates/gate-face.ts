@@ -1,7 +1,6 @@
 /** The handle of gates: an action behind a gate runs at most once, however many agents call it. */
 import { badOption, shown } from "../../core/arguments.ts";
 import { notDone } from "../../core/errors.ts";
-
 import { missingApprovers } from "../../state/approvals.ts";
 import { type GateNews, missingAt } from "../../state/gate-rows.ts";
 import type { CertificateRule, GateRule, StoredRule } from "../../state/gate-rules.ts";

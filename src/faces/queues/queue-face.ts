@@ -65,8 +65,8 @@ export interface QueueFace<V = Json> {
   claim(queue: string, options?: ClaimOptions): Promise<Task<V> | undefined>;
   /**
    * Runs the queue's tasks until `signal` aborts or the handle is closed, then waits for those that have begun. Closing
-   * hands them back at once, and aborts their signals. When `run` returns, the task is acknowledged. When it throws, the task is tried again after a delay, which doubles with
-   * each attempt.
+   * hands them back at once, and aborts their signals. When `run` returns, the task is acknowledged. When it throws, the
+   * task is tried again after a delay, which doubles with each attempt.
    */
   work(queue: string, run: (task: Task<V>) => unknown, options?: WorkOptions): Promise<void>;
   /** How many tasks the queue has in each state, and how many workers wait. */

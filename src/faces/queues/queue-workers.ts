@@ -80,10 +80,10 @@ function checkListener(onError: unknown): ErrorListener {
 }
 
 function warnOnce(): ErrorListener {
-  let isToBeTold = true;
+  let hasWarned = false;
   return (error, task) => {
-    if (!isToBeTold) return;
-    isToBeTold = false;
+    if (hasWarned) return;
+    hasWarned = true;
     const what = `Task ${task.id} failed at attempt ${task.attempt}: ${thrownMessage(error)}.`;
     process.emitWarning(
       `${what} It is tried again if it has attempts left. Give work() an onError to hear of others.`,

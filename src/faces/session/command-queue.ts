@@ -4,7 +4,7 @@ import type { PendingCommand } from "./pending-command.ts";
 /** Renewals must not starve the acknowledgements and releases that would end them. */
 const overtakesInRowMax = 256;
 
-/** Commands that wait for a place in the session's window, in FIFO order, but those that overtake first. It skips those whose callers have left. */
+/** Commands that wait for a place in the session's window, in FIFO order. Renewals go first. Skips commands whose callers have left. */
 export class CommandQueue {
   #items = new Queue<PendingCommand>();
   #overtaking = new Queue<PendingCommand>();

@@ -109,7 +109,7 @@ export class PendingCommand extends Waiter {
     return !this.outstanding && !this.mayBeAppended;
   }
 
-  /** In the window, it is resent whichever agent leads, unless a filler has replaced it. */
+  /** For a command in the window: whether we resend it until it is applied, whichever agent leads. */
   get willBeApplied(): boolean {
     return !this.isForLeaderOnly && !this.#isFiller;
   }

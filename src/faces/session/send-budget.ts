@@ -20,7 +20,7 @@ export class SendBudget {
   #byteLength = 0;
   readonly #waiting = new Set<() => void>();
 
-  /** False: there is no room for the command, and `retry` is called when there is. Without `retry` it may not wait. */
+  /** False: there is no room for the command, and `retry` is called when there is. Without `retry`, it is always admitted. */
   admits(pending: PendingCommand, retry: (() => void) | undefined): boolean {
     if (pending.byteLength < largeBytesMin) return true;
     if (this.#byteLength >= unsettledBytesMax && retry !== undefined) {

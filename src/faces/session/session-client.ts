@@ -106,7 +106,7 @@ export class SessionClient implements CommandOwner {
   /** `offered`: it is in the pool. `never`: a caller may retry with a request id of this session, so its answers must stay. */
   #handOver: "possible" | "offered" | "never" = "possible";
   #wasInterrupted = false;
-  /** The handle that the session came from. It gets it back when this one closes. */
+  /** The handle that lent us the session. We return the session to it when we close. */
   #lender: SessionClient | undefined;
 
   constructor(options: SessionOptions) {
@@ -211,7 +211,7 @@ export class SessionClient implements CommandOwner {
   interrupted(): void {
     if (this.#closed !== undefined) return;
     this.#wasInterrupted = true;
-    // It is from before the change, and must not explain a later timeout.
+    // This refusal predates the new leader or agent, so a later timeout must not cite it.
     if (this.#pool.refusal?.kind === "notLeader") this.#pool.refusal = undefined;
     this.#retransmitter.cancelRewind();
     // One election interrupts us two or three times. A large copy for each would overload the new leader.
