@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { Snapshot } from "../core/boundary.ts";
 import { readUint32, writeUint32 } from "../core/bytes.ts";
 import { crc32 } from "../core/checksum.ts";
+import { MalformedError } from "../core/errors.ts";
 import { logIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { SnapshotTaken } from "./hosted.ts";
@@ -10,6 +11,9 @@ import { runOf, World } from "./test-world.ts";
 import { file, worldOf, worldWithBase } from "./test-snapshots.ts";
 
 describe("a start", () => {
+  /** The hint must not blame the state machines. */
+  const badFile = { code: "DATA_CORRUPT", hint: expect.stringMatching(/^Copy /) as unknown };
+
   it("D32: loads the base snapshot and applies the entries after it", () => {
     const before = worldWithBase(5);
     const world = new World({ snapshots: before.snapshots, base: before.core.base }).host();
@@ -36,13 +40,17 @@ describe("a start", () => {
     const before = worldWithBase(5);
     spoil(before, file(5));
     const world = new World({ snapshots: before.snapshots, base: before.core.base });
-    expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
+    expect(() => world.host()).toThrow(expect.objectContaining(badFile));
   });
 
-  it("does not blame the state machines for a missing snapshot", () => {
-    const world = new World({ base: worldWithBase(5).core.base });
-    const hint: unknown = expect.stringMatching(/^Copy /);
-    expect(() => world.host()).toThrow(expect.objectContaining({ hint }));
+  it("blames the state machines if they can't read an intact snapshot", () => {
+    const before = worldWithBase(5);
+    const world = new World({ snapshots: before.snapshots, base: before.core.base });
+    world.state.restoring = () => {
+      throw new MalformedError("an unknown machine");
+    };
+    const hint: unknown = expect.stringContaining("the same state machines");
+    expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_CORRUPT", hint }));
   });
 
   it("fails with DATA_VERSION, not as if it were damaged, if a later program wrote the snapshot", () => {
@@ -61,7 +69,7 @@ describe("a start", () => {
     const before = worldWithBase(5);
     const base = { ...(before.core.base as Snapshot), digest: new Uint8Array(16) };
     const world = new World({ snapshots: before.snapshots, base });
-    expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
+    expect(() => world.host()).toThrow(expect.objectContaining(badFile));
   });
 });
 

@@ -3,6 +3,7 @@ import { equalBytes } from "../core/bytes.ts";
 import { MalformedError, notDone, type QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import type { Steps } from "../core/steps.ts";
+import { DamagedSnapshotError } from "../journal/snapshot-reader.ts";
 import type { AppliedState } from "./hosted.ts";
 import type { DriverSnapshots } from "./world.ts";
 
@@ -28,12 +29,12 @@ export function* restoringState(
   if (found.kind !== "found") throw unusable(group, index, `is ${found.kind}`, copyIt);
   const { reader } = found;
   try {
-    if (!equalBytes(reader.snapshot.digest, digest)) throw new MalformedError("it is of another state");
+    if (!equalBytes(reader.snapshot.digest, digest)) throw new DamagedSnapshotError("it is of another state");
     yield* state.restoring(reader.pieces(), snapshot);
   } catch (error) {
-    if (error instanceof MalformedError)
-      throw unusable(group, index, `can't be used: ${error.message}`, sameMachines, error);
-    throw error;
+    if (!(error instanceof MalformedError)) throw error;
+    const toDo = error instanceof DamagedSnapshotError ? copyIt : sameMachines;
+    throw unusable(group, index, `can't be used: ${error.message}`, toDo, error);
   } finally {
     reader.close();
   }

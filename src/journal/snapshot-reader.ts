@@ -21,6 +21,9 @@ export interface SnapshotPiece {
   readonly checksum: number;
 }
 
+/** The file does not have the bytes that were written. */
+export class DamagedSnapshotError extends MalformedError {}
+
 type OnClose = (reader: SnapshotReader) => void;
 
 /** Reads a complete snapshot file, or one that has arrived in part. */
@@ -58,17 +61,17 @@ export class SnapshotReader {
     return this.#format.checksum(number, piece) === checksum ? { bytes: piece, checksum } : undefined;
   }
 
-  /** All pieces, in order. Throws {@link MalformedError} if one is damaged, or if they do not match as a whole. */
+  /** All pieces, in order. Throws {@link DamagedSnapshotError} if one is damaged, or if they do not match as a whole. */
   *pieces(): Generator<Uint8Array, void, undefined> {
     let contents = 0;
     for (let number = 0; number < this.pieceCount; number++) {
       const piece = this.piece(number);
-      if (piece === undefined) throw new MalformedError(`piece ${number} of a snapshot is damaged`);
+      if (piece === undefined) throw new DamagedSnapshotError(`piece ${number} of a snapshot is damaged`);
       contents = this.#format.contents(contents, piece.checksum);
       yield piece.bytes;
     }
     if (contents !== this.snapshot.contents)
-      throw new MalformedError("the pieces do not match the snapshot's checksum");
+      throw new DamagedSnapshotError("the pieces do not match the snapshot's checksum");
   }
 
   close(): void {
