@@ -294,8 +294,8 @@ export type Load = { readonly ticket: Ticket; readonly first: LogIndex; readonly
 export type Commit = { readonly run: Run; readonly digestAfter: boolean };
 
 /**
- * Effects as data. There is ONE outbox per driver, drained after each core's turn. Each input has a fixed maximum per lane.
- * The driver drains the outbox before an input whose maximum does not fit, so an overflow is a bug (assert).
+ * Effects as data. There is ONE outbox per driver, drained after each input. An input has a fixed maximum per lane,
+ * so an overflow is a bug (assert).
  */
 export interface Outbox<P extends Protocol> {
   readonly sends: Lane<Send<P["message"]>>;

@@ -1,8 +1,8 @@
 import { assert } from "./assert.ts";
 
 /**
- * A bounded list of effects of one kind, from a core to the driver. The driver drains it before an input whose maximum does
- * not fit, so an overflow is a bug. Clearing resets a counter, not the array's length, so that the slots are reused.
+ * A bounded list of effects of one kind, from a core to the driver. It has room for any one input and is drained after
+ * each, so an overflow is a bug. Clearing resets a counter, not the array's length, so that the slots are reused.
  */
 export class Lane<T> {
   readonly capacity: number;

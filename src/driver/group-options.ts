@@ -38,7 +38,7 @@ export interface GroupTuning extends GroupTimings {
   /**
    * 0 to 100, default 50. The available member with the highest priority should lead. It is the first candidate when a leader
    * is gone, and takes over once it was connected and up to date for ten times the longest election timeout. 0: it leads only
-   * on request (`transferLeadership`, `startElection`); use this for fewer than a majority.
+   * on request (`transferLeadership`, `startElection`) or if its log is needed; use this for fewer than a majority.
    */
   readonly electionPriority?: number | undefined;
   /**

@@ -98,7 +98,7 @@ export interface IdleState {
   quietBeats: number;
   /** The value of `quietBeats` at which the leader asks its peers to hibernate. */
   askAtBeat: number;
-  /** The end of the log and the round at the last heartbeat. Undefined: there was a read since. */
+  /** The end of the log and the round at the last heartbeat. Undefined: a lease read or a wake-up came since. */
   last: LogIndex | undefined;
   round: number;
   /** Peers that have yet to answer `hibernate`, and the beat at which it was sent. Any other message to a peer removes it. */
@@ -232,7 +232,7 @@ export class LogState extends MemberState<LogProtocol> {
   votedFor: AgentId | undefined;
   /** It votes only for logs that reach this entry (R97). Undefined for founders, and for a new agent without a log. */
   votesFrom: LogEnd | undefined;
-  /** How long it promises to vote for no other candidate (for leader leases), now or before a restart. 0: it never did. */
+  /** The length of its vote pledges (`lease.ts`), now or before a restart. 0: it gives none. */
   pledge = 0 as Micros;
   /** Where the state starts after a restart. Its index only rises. The log starts there or earlier. */
   base: BaseRecord;
