@@ -148,12 +148,11 @@ function checkKeys(voters: readonly AgentId[], given: unknown): ReadonlyMap<Agen
 /** The initial configuration of a group. Throws `BAD_OPTION`. */
 export function foundersOf(mechanism: string, voters: readonly AgentId[], given: QuorumOptions): Members {
   const count = voters.length;
+  const { replicationQuorum, electionQuorum } = checkQuorums(mechanism, count, given);
   if (mechanism === "pbft") {
-    checkQuorums(mechanism, count, given);
     const { quorum } = byzantineQuorum(count);
     return membersOf(voters, [], { replicationQuorum: quorum, electionQuorum: quorum });
   }
-  const { replicationQuorum, electionQuorum } = checkQuorums(mechanism, count, given);
   // An omitted size becomes as small as the other one allows. An election quorum of 1 stands for the smallest safe
   // size, so it follows later changes of members.
   const quorums = {

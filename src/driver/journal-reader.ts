@@ -30,20 +30,20 @@ export function readRun(
 ): Run | undefined {
   const from = places.recordOf(first);
   if (from === undefined) return undefined;
-  const gatherer = new RunCollector(first, bytesMax);
+  const collector = new RunCollector(first, bytesMax);
   let readTo = Number.POSITIVE_INFINITY;
   let readToFor: LogIndex | undefined;
   for (const { number, record } of recordsFrom(from)) {
     const run = runOf(record);
-    if (run !== undefined) gatherer.add(run);
-    const last = gatherer.enoughUpTo;
+    if (run !== undefined) collector.add(run);
+    const last = collector.enoughUpTo;
     if (last !== readToFor) {
       readToFor = last;
       readTo = last === undefined ? Number.POSITIVE_INFINITY : finalRecordFor(places, last);
     }
     if (number >= readTo) break;
   }
-  return gatherer.finish();
+  return collector.finish();
 }
 
 /**

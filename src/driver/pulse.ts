@@ -94,10 +94,10 @@ export class Pulse<Group> {
     this.deadline = (now + this.#interval) as Micros;
   }
 
-  #inform(peer: AgentId, { informed: told }: Watch<Group>, groups: ReadonlySet<Group>): void {
+  #inform(peer: AgentId, { informed }: Watch<Group>, groups: ReadonlySet<Group>): void {
     for (const group of groups) {
-      if (told.has(group)) continue;
-      told.add(group);
+      if (informed.has(group)) continue;
+      informed.add(group);
       this.#events.fellSilent(group, peer);
     }
   }
@@ -114,8 +114,8 @@ export class Pulse<Group> {
 
   #leave(group: Group, { present, pulseInterval, silence }: Hibernation): void {
     for (const peer of present) {
-      const { groups, informed: told } = this.#watchOf(peer);
-      told.delete(group);
+      const { groups, informed } = this.#watchOf(peer);
+      informed.delete(group);
       const alike = groups.get(silence);
       alike?.delete(group);
       if (alike?.size === 0) groups.delete(silence);

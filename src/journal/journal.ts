@@ -165,11 +165,11 @@ export class Journal {
     if (group === undefined) {
       return { records: [], next: 1 as RecordNumber, damaged: this.#groupsLost > 0 };
     }
-    const { restartsAt: anewFrom, needed, damaged } = group;
+    const { restartsAt, needed, damaged } = group;
     return {
-      records: { [Symbol.iterator]: () => recoveredRecords(group, anewFrom ?? needed) },
+      records: { [Symbol.iterator]: () => recoveredRecords(group, restartsAt ?? needed) },
       next: (group.last + 1) as RecordNumber,
-      damaged: damaged && anewFrom === undefined,
+      damaged: damaged && restartsAt === undefined,
     };
   }
 

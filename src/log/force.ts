@@ -8,7 +8,6 @@ import {
   isSound,
   assert,
   stampEntry,
-  type AgentId,
   type LogIndex,
   type Members,
   type Recovered,
@@ -65,7 +64,7 @@ export function forceMembers(
     before: { term: state.term, lastTerm: log.lastTerm, last: log.last, members: state.members },
     records: [
       ...(base === undefined ? [] : [base]),
-      { kind: "hardState", term, votedFor: options.self satisfies AgentId },
+      { kind: "hardState", term, votedFor: options.self },
       { kind: "entries", run: { first: index, last: index, bytes } },
     ],
   };

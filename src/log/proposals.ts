@@ -7,7 +7,7 @@ import {
   entrySequence,
   entrySession,
   isProposable,
-  limits as houseLimits,
+  limits,
   stampEntry,
   type AgentId,
   type LogIndex,
@@ -103,8 +103,8 @@ function checkBatch(commands: readonly Uint8Array[]): number {
     assert(isProposable(command, 0), "only commands and sessions are proposed");
     byteLength += command.length;
   }
-  assert(commands.length <= houseLimits.batchEntriesMax, "a batch is within the limit on its entries");
-  assert(byteLength <= houseLimits.batchBytesMax, "a batch is within the limit on its bytes");
+  assert(commands.length <= limits.batchEntriesMax, "a batch is within the limit on its entries");
+  assert(byteLength <= limits.batchBytesMax, "a batch is within the limit on its bytes");
   return byteLength;
 }
 

@@ -305,7 +305,7 @@ export function noteHeartbeatAnswered(state: LogState, leading: LeaderState, pee
   if (peer.mode === "probe") {
     peer.probeSent = false;
     replicateTo(state, leading, peer);
-  } else if (peer.mode === "replicate" && peer.matched < peer.next - 1) {
+  } else if (peer.matched < peer.next - 1) {
     sendUncounted(state, peer, peer.next, []);
   }
 }
