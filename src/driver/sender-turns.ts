@@ -5,7 +5,7 @@
 import { microsFromMs, type AgentId, type LogIndex, type Micros } from "../core/ids.ts";
 
 const firstTurnMicros = microsFromMs(2000);
-/** During a transfer, a turn lasts this much longer. A change of sender loses the pieces in flight, or all if the next file differs. */
+/** During a transfer, a turn lasts this many times as long. A change of sender loses the pieces in flight, or all if the next file differs. */
 const activeFactor = 16;
 
 export class SenderTurns {

@@ -8,7 +8,7 @@ import { limits } from "../core/limits.ts";
 
 /** A heartbeat and its answer each wait for a turn, a peer's turns may be longer than ours, and a follower may use only half of the slack. */
 const latenessFactor = 6;
-/** So many groups without commands keep their timeouts. With slack for leader searches, idle groups would fail over more slowly. */
+/** Up to this many idle groups get no slack for load. With slack for their leader searches, they would fail over more slowly. */
 const fewGroups = limits.searchingGroupsMax;
 /** The most slack for each further group. More lateness has another cause, like a pause. */
 const microsPerGroup = microsFromMs(5);

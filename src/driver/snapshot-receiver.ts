@@ -67,7 +67,7 @@ export class SnapshotReceiver {
   #current: Current | undefined;
   /** No attempt before this time, because the disk had no room. */
   #pausedUntil = 0;
-  /** The snapshot for which it had none. */
+  /** The snapshot that did not fit on the disk. */
   #noRoomFor: LogIndex | undefined;
   /** The last offer, if it found no slot. We retry it once one is free: groups repeat their offers together, so slots would idle. */
   #waiting: { readonly from: AgentId; readonly offer: OfferedSnapshot; readonly at: Micros } | undefined;

@@ -496,7 +496,7 @@ export class GroupSnapshots {
     if (index !== this.#group.core.base?.index || this.#damaged === "piece" || this.#damaged === part) return;
     this.#damaged = part;
     this.#lastFailure = "its file is damaged, or the disk can't read it";
-    // The next file would probably fare no better.
+    // This file already replaced a damaged one, so wait before we write another.
     if (index === this.#replacement) this.#pausedUntil = this.#group.host.now.monotonic + pausedMicros;
     this.#group.options.observer.snapshotNews({ kind: "damaged", index });
     this.#group.touch();

@@ -71,7 +71,7 @@ export class Journal {
   /** Groups whose names are lost: any unknown name may be one of them. */
   readonly #groupsLost: number;
   readonly #store: SegmentStore;
-  /** The number of the segment that this life began with. */
+  /** The number of the segment that `open` began. */
   readonly #firstSegment: number;
   readonly #reader: BlockReader;
   /** Copies the needed records out of a mostly obsolete segment, piece by piece. */
@@ -126,7 +126,7 @@ export class Journal {
     for (const group of started.groups.values()) this.#directoryBytes += runHeaderBytes(group);
     this.#builders.push(new BlockBuilder(this.#o.blockBytesMax));
     this.#reader = new BlockReader(options.checksum);
-    // J30: each start begins a segment, and this life may never fill it.
+    // J30: each start begins a segment, and the agent may stop before it is full.
     this.#copyForward();
   }
 
@@ -400,7 +400,7 @@ export class Journal {
     const { kept, active } = this.#store;
     if (kept.length <= this.#o.segmentsKeptMax && !this.diskFull) return;
     if (this.#copying !== undefined) return;
-    // Starts alone must not recycle damaged files: somebody may want to salvage them.
+    // A mere restart must not recycle damaged files: somebody may want to salvage them.
     const isDamaged = this.#groupsLost > 0 || [...this.#groups.values()].some(({ damaged }) => damaged);
     if (isDamaged && active.number === this.#firstSegment && !this.diskFull) return;
     const room = this.diskFull ? (active.byteLength - active.end) / 4 : active.byteLength;

@@ -7,7 +7,7 @@ import { areSameNames } from "../core/members.ts";
 import type { BaseVoters, Candidacy } from "./messages.ts";
 import type { LogState } from "./state.ts";
 
-/** For a candidate's requests. Empty if an entry has set its members: that is the same in all logs. */
+/** For a candidate's requests. Empty if an entry has set its members, since entries are the same in all logs. */
 export function candidacyOf({ base, configurations }: LogState): Candidacy {
   if (configurations.previous !== undefined) return {};
   return { base: { index: base.index, voters: base.members.voters } };
@@ -26,7 +26,7 @@ export function hasOtherVoters(state: LogState, candidate: AgentId, base: BaseVo
   return true;
 }
 
-/** Then the leader's first configuration takes precedence over this agent's. One with keys comes from an entry (R28). */
+/** If true, we accept any first configuration from the leader (R24). Members with keys come from an entry, not from options (R28). */
 export function mayHaveWrongFounders({ role, configurations }: LogState): boolean {
   return (
     role.kind !== "leader" && configurations.previous === undefined && configurations.newest.keys.size === 0

@@ -38,8 +38,8 @@ export class LeaderClock {
   }
 
   /**
-   * Whether the clock must be set before the next command. That voids all time since the last one, so pauses must fill most
-   * of it. A holder renews three times per TTL, and so outlasts a pause that is shorter than the time between its renewals.
+   * Whether the clock must be set before the next command. Leases then count none of the time since the last command,
+   * so we do it only for pauses that fill most of that time. Holders renew three times per TTL and survive shorter ones.
    */
   mustBeSet(now: Now): boolean {
     const wasPaused = 2 * ((now.paused ?? 0) - this.#paused) > now.monotonic - this.#stampedAt;

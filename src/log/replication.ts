@@ -187,8 +187,8 @@ function noteCommitSent(state: LogState, peer: Progress, reaches: LogIndex): voi
 /**
  * Sends a peer the new commit index, unless an append just did. Under load this waits for the next append (`lazy`), to save
  * messages. It is urgent if the peer forwarded commands that are now committed, since its callers wait. So is a large commit for
- * a peer of the quorum: if it came with the next append, applying it would delay the acknowledgement. Three agents take 6 to 13 %
- * more locks of 64 callers that way. Telling the spare peer too gains nothing, and applying only after the acknowledgement loses a tenth on two cores.
+ * a peer of the quorum: if it came with the next append, applying it would delay the acknowledgement. That gives 6 to 13 %
+ * more locks with three agents and 64 callers. Telling the spare peer, too, gains nothing.
  */
 function sendCommit(state: LogState, leading: LeaderState, peer: Progress): void {
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
@@ -228,7 +228,7 @@ export function receiveMatched(
 ): void {
   const { last, start } = state.log;
   if (message.matched > last) return noteObjection(state, peer, message.matched);
-  // Our log has grown up to the start of the peer's, which has still compared nothing. A probe at that entry lets it compare (R99).
+  // The peer's log started beyond our end, so it has compared no entry. Now ours reaches that far: probe there (R99).
   if (message.matched === peer.objectsAt && message.matched > peer.matched)
     return peer.probeFrom((message.matched + 1) as LogIndex);
   peer.heard(state.now.monotonic);

@@ -54,7 +54,7 @@ export const paxosElection: Election = {
   handlers,
 };
 
-/** A candidate may be behind, since it copies the newest log. These two cases are the exceptions. */
+/** A candidate may be behind, since it copies the newest log. We refuse it only by R97 and R103. */
 function isEligible(state: LogState, candidate: AgentId, { end, base }: BallotRequest | Prepare): boolean {
   return !mayLackAcknowledged(state, end) && !hasOtherVoters(state, candidate, base);
 }
