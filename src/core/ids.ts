@@ -1,7 +1,7 @@
 /** Names and numbers as branded types, so that the compiler tells a log index from a record number. No cost at run time. */
 import { shown } from "./arguments.ts";
 import { assert } from "./assert.ts";
-import { QuorateError } from "./errors.ts";
+import { notDone, type QuorateError } from "./errors.ts";
 
 type Brand<T, Name extends string> = T & { readonly __brand: Name };
 
@@ -58,10 +58,8 @@ export function isGroupName(name: unknown): name is GroupName {
 }
 
 function badName(what: string, name: unknown): QuorateError {
-  return new QuorateError("BAD_NAME", `${shown(name)} is not a name for ${what}.`, {
-    outcome: "notDone",
-    hint: "Use 1 to 64 of a-z A-Z 0-9 . _ - and start with a letter or a digit.",
-  });
+  const hint = "Use 1 to 64 of a-z A-Z 0-9 . _ - and start with a letter or a digit.";
+  return notDone("BAD_NAME", `${shown(name)} is not a name for ${what}.`, hint);
 }
 
 /** Brands a whole number ≥ 0 as a log index. Asserts, since a wrong one is a bug and not bad input. */

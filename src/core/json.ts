@@ -4,7 +4,7 @@
  */
 import { isPlain, thrownMessage } from "./arguments.ts";
 import type { ByteWriter } from "./bytes.ts";
-import { MalformedError, QuorateError } from "./errors.ts";
+import { MalformedError, notDone, QuorateError } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { decodeText, encodeText, isWellFormed } from "./text.ts";
 
@@ -146,11 +146,8 @@ export function writeJson(writer: ByteWriter, plain: Json): void {
 /** `cause`: a {@link NotPlainError}, or what a getter or proxy of the user has thrown. */
 function notJson(cause: unknown): QuorateError {
   const why = cause instanceof NotPlainError ? cause.message : `Reading it failed: ${thrownMessage(cause)}.`;
-  return new QuorateError("BAD_VALUE", `The value can't be carried as JSON. ${why}`, {
-    outcome: "notDone",
-    hint: "Use null, booleans, finite numbers, strings, and arrays and plain objects of these.",
-    cause,
-  });
+  const hint = "Use null, booleans, finite numbers, strings, and arrays and plain objects of these.";
+  return notDone("BAD_VALUE", `The value can't be carried as JSON. ${why}`, hint, cause);
 }
 
 /** Throws {@link MalformedError} if the bytes are not JSON. */
