@@ -237,7 +237,7 @@ export const diskBugs = [
     bug: "a start leaves the segments of earlier starts as they are",
     unseen: "simulated disks are not checked for unused segments",
     file: "src/journal/journal.ts",
-    text: "may never fill it.\n    this.#copyForward();",
+    text: "may stop before it is full.\n    this.#copyForward();",
     becomes: "",
     test: "src/journal/recycling.test.ts",
     title: "J30: keeps the journal small through many starts that fill no segment",
