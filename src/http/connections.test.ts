@@ -291,3 +291,9 @@ test("bytes that are not HTTP don't make the request before them count as not do
   await once(client.socket, "close");
   expect(client.text).toMatch(/^HTTP\/1.1 400 .*"outcome":"unknown"/s);
 });
+
+test("HEAD for a stream ends with its headers, so the connection takes the next request", async () => {
+  const client = new Client(await runningAgent(), stream.replace("GET", "HEAD") + health);
+  await client.reads('"version"');
+  expect(client.text).toContain("content-type: text/event-stream");
+});

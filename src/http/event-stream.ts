@@ -61,6 +61,8 @@ export async function sendEvents(
     // Otherwise nginx holds events back, and we would renew a lock whose client never hears of it.
     "x-accel-buffering": "no",
   });
+  // The client takes a response to HEAD for complete, and its next request would wait behind the stream for ever.
+  if (response.req.method === "HEAD") return void response.end();
   response.flushHeaders();
   const fail = (error: unknown): void => {
     clearInterval(beat);
