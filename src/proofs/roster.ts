@@ -85,8 +85,9 @@ export function fromKeys<T>(keys: Uint8Array, read: (keys: Uint8Array) => T): T 
 
 /** Throws {@link MalformedError}. */
 export function signersFrom(cluster: unknown, members: unknown): Signers {
-  if (!Array.isArray(members) || members.length === 0 || members.length > limits.votersMax)
-    throw new MalformedError("it names no members");
+  if (!Array.isArray(members) || members.length === 0) throw new MalformedError("it names no members");
+  if (members.length > limits.votersMax)
+    throw new MalformedError(`it names more than ${limits.votersMax} members`);
   const known = members.map(memberFrom);
   if (new Set(known.map(({ id }) => id)).size < known.length)
     throw new MalformedError("it names a member twice");

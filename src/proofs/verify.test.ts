@@ -182,7 +182,7 @@ describe("any certificate", () => {
   it.each<[object, string]>([
     [{ agents: [] }, "names no members"],
     [{ agents: "a" }, "names no members"],
-    [{ agents: agents(limits.votersMax + 1) }, "names no members"],
+    [{ agents: agents(limits.votersMax + 1) }, `more than ${limits.votersMax} members`],
     [{ agents: [agent, agent] }, "a member twice"],
     [{ agents: [null] }, "has no name"],
     [{ agents: [{ id: "a" }] }, "no key of a"],
