@@ -16,7 +16,7 @@ export const hookRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/hooks/{kind}",
-    does: "Handles a hook of Claude Code or Codex. Only on the Unix socket, because it runs git in the folder that the request names.",
+    does: "Handles a hook of Claude Code or Codex. Only on the Unix socket, because it runs git in the folder that the request names. Ignores ?timeout.",
     ignoresKey: true,
     isSocketOnly: true,
     query: {

@@ -70,7 +70,7 @@ const part = v.object({ rows: v.array(v.looseObject({ name: v.string() })), tota
 export const overviewRoute: Route = route({
   method: "GET",
   path: "/v1/overview",
-  does: "Returns what waits for people, who does what, and the group's health. Made for the agent's page, so its shape may change.",
+  does: "Returns what waits for people, who does what, and the group's health. Made for the agent's page, so its shape may change. Ignores ?timeout: after 1.5 s it reads this agent's copy.",
   query: {
     search: withDefault(v.string(), "", "Only rows that contain this text."),
     rows: withDefault(v.pipe(whole, v.maxValue(rowsMax)), "50", "The maximum number of rows in each list."),

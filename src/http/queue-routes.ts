@@ -195,7 +195,7 @@ export const queueRoutes: readonly Route[] = [
       method: "POST",
       path: `/v1/queues/{name}/${word}`,
       does,
-      query: { ttl: claiming.ttl },
+      query: { ttl: word === "renew" ? claiming.ttl : v.pipe(claiming.ttl, v.description("Ignored.")) },
       body:
         word === "back"
           ? v.strictObject({
