@@ -12,7 +12,7 @@ export const metrics = {
   ],
   quorate_disk_syncing_seconds: [
     "gauge",
-    "For how long the oldest sync in progress has taken: the disk hangs if this grows.",
+    "How long the oldest sync in progress has taken: the disk hangs if this grows.",
   ],
   quorate_keys_end_timestamp_seconds: [
     "gauge",

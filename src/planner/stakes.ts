@@ -38,7 +38,7 @@ export interface Judgement {
 
 export interface Rejected {
   readonly mechanism: string;
-  /** Absent if it can't do what is asked. */
+  /** Absent if it can't do what is asked, or if its cost does not compare with the plan's. */
   readonly cost?: number | undefined;
   readonly why: string;
 }
@@ -64,7 +64,7 @@ interface Reasons {
 export interface PlanChoice {
   /** A name for `createConsensus`. */
   readonly mechanism: string;
-  /** The voters of a vote, or the checkers of an attestation. */
+  /** The size of the group. With `voting` or `attestation`: how many vote or check. */
   readonly members: number;
   /** How many have to say yes. With `paxos`: the `replicationQuorum`. */
   readonly threshold?: number | undefined;

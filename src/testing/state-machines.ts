@@ -494,7 +494,7 @@ function isSame(one: Uint8Array | string, other: Uint8Array | string): boolean {
 
 function isInverse<T>(codec: Codec<T>, bytes: Uint8Array, what: string): void {
   const again = encodeWith(codec, codec.decode(bytes));
-  demand(equalBytes(again, bytes), `a ${what} that was written, read and written again has other bytes`);
+  demand(equalBytes(again, bytes), `the ${what} has other bytes after decoding and encoding it`);
   if (codec.decodeAt === undefined) return;
   const amid = joined([Uint8Array.of(0xff), bytes, Uint8Array.of(0xff)]);
   const read = encodeWith(codec, codec.decodeAt(amid, 1, 1 + bytes.length));
