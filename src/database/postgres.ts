@@ -145,16 +145,8 @@ export class Postgres implements Engine {
         : `${insert} ${expected === "none" ? "NOTHING" : `UPDATE SET (${columns}) = (${values})`}`;
     const steps = [`head AS (${first} ${returning})`];
     if (deletes.length > 0) {
-      const ranges = lists(
-        ...(
-          [
-            [0, 0],
-            [0, 1],
-            [1, 0],
-            [1, 1],
-          ] as const
-        ).map(([end, of]) => deletes.map((range) => range[end][of])),
-      );
+      const bounds = deletes.map(([from, to]) => [...from, ...to]);
+      const ranges = lists(...[0, 1, 2, 3].map((column) => bounds.map((row) => row[column]!)));
       steps.push(`deleted AS (DELETE FROM quorate_parts p USING head, ${ranges} AS d (a, b, y, z)
         WHERE p.folder = $1 AND (p.file, p.part) >= (a, b) AND (p.file, p.part) <= (y, z))`);
     }

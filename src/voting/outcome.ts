@@ -52,7 +52,7 @@ export function outcomeOf(question: Question, electorate: Electorate, ballots: B
   assert(choice !== undefined, "a question has choices");
   if (equal !== undefined) return undecided("tie");
   if (!reaches(question.rule, count.tally[choice]!, count.cast)) return undecided("threshold");
-  if (objectors(electorate, ballots, choice) > 0) return undecided("veto");
+  if (isVetoed(electorate, ballots, choice)) return undecided("veto");
   return { kind: "chosen", choice, ranking, ...count };
 }
 
@@ -79,7 +79,7 @@ export function isDecided(question: Question, electorate: Electorate, ballots: B
     const weight = count.tally[choice]! + open;
     const strongestRival = count.tally[choice] === first ? second : first;
     const hasShare = weight > strongestRival && reaches(rule, weight, count.cast + open);
-    return hasShare && objectors(electorate, ballots, choice) === 0;
+    return hasShare && !isVetoed(electorate, ballots, choice);
   }
 
   /** Whether it still wins if its strongest rival gets all missing votes. */
@@ -135,10 +135,10 @@ function reaches(rule: Rule, weight: number, cast: number): boolean {
   return rule === "schulze" || weight > 0;
 }
 
-/** How many voters with a veto have voted against this choice. Abstentions don't count. */
-function objectors({ vetoes }: Electorate, ballots: Ballots, choice: string): number {
-  return [...vetoes].filter((voter) => {
+/** Whether a voter with a veto has voted against this choice. Abstentions don't count. */
+function isVetoed({ vetoes }: Electorate, ballots: Ballots, choice: string): boolean {
+  return [...vetoes].some((voter) => {
     const ballot = ballots.get(voter);
     return ballot !== undefined && !("abstain" in ballot) && !(placesOf(ballot)[0] ?? []).includes(choice);
-  }).length;
+  });
 }
