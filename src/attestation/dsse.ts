@@ -41,7 +41,7 @@ export interface SigningKey {
 const payloadType = "application/vnd.in-toto+json";
 const statementType = "https://in-toto.io/Statement/v1";
 const typeStart = "urn:quorate:v1:";
-/** Each costs a verification for every key. */
+/** Each signature costs one verification per key. */
 const signaturesMax = 32;
 
 /** What is signed: DSSE's pre-authentication encoding. */

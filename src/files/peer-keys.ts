@@ -127,7 +127,7 @@ export class PeerKeys {
 
   /**
    * A group must keep its founders' keys after a restart, also before the program has opened it again. Each write covers all
-   * groups, so we wait a millisecond for each: programs create thousands in a row.
+   * groups, so we delay it by a millisecond per group: programs create thousands in a row.
    */
   #founded(founders: number): void {
     if (founders <= 1) return;

@@ -1,4 +1,4 @@
-/** Records the part that an agent had in a group when its repair began. The group forgets that once it has removed the agent. */
+/** Records an agent's role in a group when its repair begins. The group forgets the role once it has removed the agent. */
 import { join } from "node:path";
 import type { GroupName } from "../core/ids.ts";
 import type { MemberStep } from "../core/members.ts";
@@ -28,7 +28,7 @@ export class RepairsFile {
     try {
       writeFileDurably(this.#path, `${JSON.stringify(Object.fromEntries(this.#parts))}\n`, 0o644);
     } catch {
-      // The repair goes on. Only if it is interrupted, too, an operator has to add the agent again.
+      // The repair goes on without the file. If it is then interrupted, an operator has to add the agent again.
     }
   }
 }

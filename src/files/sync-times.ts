@@ -23,7 +23,7 @@ export class SyncTimes {
   /** All syncs since the agent started. */
   readonly histogram: Histogram = new Histogram();
   #count = 0;
-  /** Kept until the next sync ends: every status for a client has it, and sorting costs as much as all the rest. */
+  /** Cached until the next sync ends: every status has it, and sorting would double the cost of a status. */
   #report: SyncReport | undefined;
   #tell: (() => void) | undefined;
 

@@ -177,9 +177,9 @@ function wantsStream(route: Route, { headers }: IncomingMessage): boolean {
   return route.stream !== undefined && headers.accept?.includes("text/event-stream") === true;
 }
 
-/** Whether we first look for the end of the connection. Node reads that one poll after the request. */
+/** Whether to check first that the client is still connected. Node sees its disconnect one poll after its request. */
 function mayHaveLeft(route: Route, request: IncomingMessage, canWait: boolean): boolean {
-  // While this agent stood still, the client may have left, and acquired and released at another one.
+  // While this agent stalled, the client may have left, and acquired and released its claim at another agent.
   if (acquires(route)) return true;
   // A new connection may have waited in the listen queue until its client gave up.
   return canWait && request.socket.bytesWritten === 0;

@@ -17,7 +17,7 @@ const queuePagesMax = 16;
 const leaderSilenceMsMax = 5000;
 const groupsPerTurnMin = 32;
 const groupsPerTurnMax = 512;
-/** Their rows pile up to a limit, at which they refuse new ones. */
+/** States of these kinds refuse new rows once they are full. */
 const limitedKinds = ["leases", "gates", "queues", "motions", "statements"];
 
 /** A learner, or a voter that never campaigns, has no election timeout. It would name a dead leader for ever. */

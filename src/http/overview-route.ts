@@ -36,7 +36,7 @@ export class CachedWork<T> {
     return this.#done && performance.now() - this.#done.atMs < 5 * freshMs ? this.#done.value : undefined;
   }
 
-  /** `index`: changes with the state. */
+  /** `index`: the last applied entry. While it stays the same, a result is reused for `freshMs`. */
   async get(work: () => Promise<T>, index: number): Promise<T> {
     const startMs = performance.now();
     const done = this.#done;
@@ -87,7 +87,7 @@ export const overviewRoute: Route = route({
       health: new CachedWork<HealthReport>(),
     };
     byHub.set(hub, shared);
-    // A member that hangs must not hold up the rest.
+    // Not awaited: a member that hangs must not delay the response.
     shared.health.get(async () => healthOf(agent, log.name), 0).catch(() => {});
     const all = await shared.rows.get(async () => rowsIn(groupOfAgent()), hub.appliedIndex);
     const gate =

@@ -67,7 +67,7 @@ async function claimOrDecline(
   };
   const claimed = await claim(call).catch((error: unknown) => {
     if (!hasUnknownOutcome(error) || error.requestId === undefined) throw error;
-    // The claim may be applied after an outage of any length. Its request id gets us that answer (S25).
+    // The claim may be applied after an outage of any length. A retry with its request id gets that answer (S25).
     claim({ ...call, requestId: error.requestId, isInBackground: true })
       .then(decline)
       .catch(() => {});

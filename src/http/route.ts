@@ -21,7 +21,7 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   readonly agent: AgentRuntime;
   /** The group that the query names, with the client's name and rights. Throws `NOT_FOUND`. */
   readonly group: () => CallerGroup;
-  /** The same group, under another name. */
+  /** The same group, with the client acting under this name. */
   readonly groupAs: (name: string) => CallerGroup;
   /** The same group, with all rights. The route must check what its client may see and do. */
   readonly groupOfAgent: () => CallerGroup;

@@ -410,12 +410,12 @@ const machineTests: MachineTests = {
     const replica = replicaAfter(commands, subject, prng);
     const { machine } = replica;
     for (let count = 0; count < commands; count++) {
-      isInverse(machine.commands, replica.command(prng), "command");
-      isInverse(machine.questions, replica.question(prng), "question");
+      demandRoundTrip(machine.commands, replica.command(prng), "command");
+      demandRoundTrip(machine.questions, replica.question(prng), "question");
       const answer = replica.apply(replica.command(prng), prng.uint32());
-      if (typeof answer !== "string") isInverse(machine.answers, answer, "answer");
+      if (typeof answer !== "string") demandRoundTrip(machine.answers, answer, "answer");
       const reply = replica.ask(replica.question(prng));
-      if (typeof reply !== "string") isInverse(machine.replies, reply, "reply");
+      if (typeof reply !== "string") demandRoundTrip(machine.replies, reply, "reply");
     }
   },
 
@@ -492,7 +492,7 @@ function isSame(one: Uint8Array | string, other: Uint8Array | string): boolean {
   return equalBytes(one, other);
 }
 
-function isInverse<T>(codec: Codec<T>, bytes: Uint8Array, what: string): void {
+function demandRoundTrip<T>(codec: Codec<T>, bytes: Uint8Array, what: string): void {
   const again = encodeWith(codec, codec.decode(bytes));
   demand(equalBytes(again, bytes), `the ${what} has other bytes after decoding and encoding it`);
   if (codec.decodeAt === undefined) return;

@@ -20,7 +20,7 @@ import type { DataFolder } from "../data-folder.ts";
 import type { MachinesByName } from "../kinds-file.ts";
 import { type Fit, stateIn } from "./backup-file.ts";
 
-/** How to rebuild a state. With `used`, the machines are all of the group's own. Otherwise the others get stand-ins. */
+/** How to rebuild a state. With `needs: "used"`, `machines` has all that the group uses. Otherwise missing ones get stand-ins. */
 export interface Replay extends Fit {
   readonly machines: MachinesByName;
   /** A state at an entry of the log. The replay goes on from it, instead of from the log's base. */
