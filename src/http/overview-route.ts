@@ -36,7 +36,7 @@ export class CachedWork<T> {
     return this.#done && performance.now() - this.#done.atMs < 5 * freshMs ? this.#done.value : undefined;
   }
 
-  /** `index`: changes with the state. */
+  /** `index`: the last applied entry. While it stays the same, a result is reused for `freshMs`. */
   async get(work: () => Promise<T>, index: number): Promise<T> {
     const startMs = performance.now();
     const done = this.#done;
@@ -70,7 +70,7 @@ const part = v.object({ rows: v.array(v.looseObject({ name: v.string() })), tota
 export const overviewRoute: Route = route({
   method: "GET",
   path: "/v1/overview",
-  does: "Returns what waits for people, who does what, and the group's health. Made for the agent's page, so its shape may change.",
+  does: "Returns what waits for people, who does what, and the group's health. Made for the agent's page, so its shape may change. Ignores ?timeout: after 1.5 s it reads this agent's copy.",
   query: {
     search: withDefault(v.string(), "", "Only rows that contain this text."),
     rows: withDefault(v.pipe(whole, v.maxValue(rowsMax)), "50", "The maximum number of rows in each list."),
@@ -87,7 +87,7 @@ export const overviewRoute: Route = route({
       health: new CachedWork<HealthReport>(),
     };
     byHub.set(hub, shared);
-    // A member that hangs must not hold up the rest.
+    // Not awaited: a member that hangs must not delay the response.
     shared.health.get(async () => healthOf(agent, log.name), 0).catch(() => {});
     const all = await shared.rows.get(async () => rowsIn(groupOfAgent()), hub.appliedIndex);
     const gate =
