@@ -188,7 +188,8 @@ function noteCommitSent(state: LogState, peer: Progress, reaches: LogIndex): voi
  * Sends a peer the new commit index, unless an append just did. Under load this waits for the next append (`lazy`), to save
  * messages. It is urgent if the peer forwarded commands that are now committed, since its callers wait. So is a large commit for
  * a peer of the quorum: if it came with the next append, applying it would delay the acknowledgement. That gives 6 to 13 %
- * more locks with three agents and 64 callers. Telling the spare peer, too, gains nothing.
+ * more locks with three agents and 64 callers. Telling the spare peer, too, gains nothing. If peers apply only after they have
+ * acknowledged, we lose a tenth on two cores.
  */
 function sendCommit(state: LogState, leading: LeaderState, peer: Progress): void {
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
