@@ -1,4 +1,5 @@
 /** A new member is asked for its key first, so that the group can record it. */
+import { getEventListeners } from "node:events";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { FakeAgent, testCluster } from "../../test/support/fake-agent.ts";
@@ -37,6 +38,19 @@ test("asks agents for their keys, and omits those with another id, no answer or 
   const asker = { self: "e" as AgentId, cluster: testCluster };
   expect(await askForKeys(asker, asked)).toEqual(new Map([[a, publicKey]]));
   expect(await askForKeys(asker, new Map())).toEqual(new Map());
+});
+
+test("a stall of the leader does not count against a newcomer, and the question leaves no listener", async () => {
+  const key = new Uint8Array(publicKeyBytes).fill(1);
+  const { address } = await new FakeAgent(b, await freePort(), {}, testCluster, undefined, { key }).start();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { signal } = new AbortController();
+  const keys = askForKeys({ self: a, cluster: testCluster }, new Map([[b, address as Address]]), signal);
+  // After a stall, all pending timers fire before any answer is read.
+  vi.runOnlyPendingTimers();
+  expect(await keys).toEqual(new Map([[b, key]]));
+  expect(getEventListeners(signal, "abort")).toEqual([]);
 });
 
 test("R102: an agent that cuts a peer off drops its queued messages at once", async () => {

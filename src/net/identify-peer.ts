@@ -2,8 +2,8 @@
 import type { QuorateError } from "../core/errors.ts";
 import type { Address, AgentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { endsWithin } from "../platform/ends-within.ts";
 import { dialAddress, type HostPort } from "../platform/address.ts";
+import { controllerUnder } from "../platform/signals.ts";
 import { noSource } from "./connection.ts";
 import { dial } from "./dial.ts";
 import type { Welcome } from "./handshake.ts";
@@ -23,7 +23,8 @@ export async function identifyPeer(
   expected: AgentId | "",
   signal?: AbortSignal,
 ): Promise<Welcome | QuorateError> {
-  return new Promise((resolve) => {
+  const over = controllerUnder(signal);
+  return new Promise<Welcome | QuorateError>((resolve) => {
     const connection = dial({
       to,
       credentials,
@@ -39,9 +40,9 @@ export async function identifyPeer(
       failed: resolve,
     });
     const giveUp = (): void => connection.close("we stopped waiting");
-    if (signal?.aborted === true) giveUp();
-    else signal?.addEventListener("abort", giveUp);
-  });
+    if (over.signal.aborted) giveUp();
+    else over.signal.addEventListener("abort", giveUp);
+  }).finally(() => over.abort());
 }
 
 /** The public keys of the agents that answer at these addresses before `signal` aborts. */
@@ -52,8 +53,7 @@ export async function askForKeys(
 ): Promise<ReadonlyMap<AgentId, Uint8Array>> {
   const keys = new Map<AgentId, Uint8Array>();
   const ask = async ([id, address]: readonly [AgentId, Address]): Promise<void> => {
-    const until = signal && endsWithin(signal, limits.handshakeMsMax);
-    const told = await identifyPeer(asker, dialAddress(address, `address of ${id}`), id, until);
+    const told = await identifyPeer(asker, dialAddress(address, `address of ${id}`), id, signal);
     if ("key" in told) keys.set(id, told.key);
   };
   await Promise.all([...agents].map(ask));

@@ -53,7 +53,7 @@ export class PeerLocator {
   /** Dials an address that was given without a name, until an agent of this cluster answers there. */
   find(at: HostPort, backOff: BackOff = new BackOff(), complaint = ""): void {
     const { self, logger } = this.#options;
-    void this.#ask(at, limits.handshakeMsMax).then((told) => {
+    void identifyPeer(this.#options, at, "", this.#end.signal).then((told) => {
       if (this.#isClosed) return;
       if (told instanceof QuorateError) {
         if (told.message !== complaint) logger.warn(told.message);
@@ -167,12 +167,8 @@ export class PeerLocator {
   }
 
   async #isAt(peer: AgentId, at: HostPort): Promise<boolean> {
-    const told = await this.#ask(at, answerMsMax);
+    const told = await identifyPeer(this.#options, at, "", endsWithin(this.#end.signal, answerMsMax));
     return !(told instanceof QuorateError) && told.agent === peer && this.#hasShown(peer, told.key, at);
-  }
-
-  async #ask(at: HostPort, withinMs: number): ReturnType<typeof identifyPeer> {
-    return identifyPeer(this.#options, at, "", endsWithin(this.#end.signal, withinMs));
   }
 
   #hasShown(peer: AgentId, key: Uint8Array | undefined, at: HostPort): boolean {
