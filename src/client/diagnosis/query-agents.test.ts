@@ -1,8 +1,11 @@
 /** Goal: the diagnosis finds members wherever they run. Method: agents with fake groups, which report different addresses. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { fakeCluster } from "../../../test/support/fake-agent.ts";
 import { freePort } from "../../../test/support/runtime.ts";
 import { membersOf } from "../../core/members.ts";
+import { parseAddress } from "../../platform/address.ts";
 import { remotePlace } from "./agent-place.ts";
 import { queryAgent, queryAgents } from "./query-agents.ts";
 
@@ -59,3 +62,24 @@ test("the time in which we are suspended does not count against an agent", async
   vi.runOnlyPendingTimers();
   expect(await view).toMatchObject({ why: "", groups: new Map([["main", expect.anything()]]) });
 });
+
+test.each([
+  [1, /^$/],
+  [2, /No agent answers/],
+])(
+  "an agent that hangs up, as it does if we stall before our hello, gets one more try (%i)",
+  async (hangUps, why) => {
+    const { id, address } = (await fakeCluster(1)).agents[0]!;
+    let count = 0;
+    const door = createServer((socket) => {
+      socket.on("error", () => {});
+      if (++count <= hangUps) socket.destroy();
+      else socket.pipe(connect(parseAddress(address)).on("error", () => {})).pipe(socket);
+    });
+    onTestFinished(() => void door.close());
+    await once(door.listen(0, "127.0.0.1"), "listening");
+    const place = remotePlace(id, `127.0.0.1:${(door.address() as AddressInfo).port}`, undefined);
+    expect((await queryAgent(place, 5000)).why).toMatch(why);
+    expect(count).toBe(2);
+  },
+);

@@ -193,13 +193,20 @@ async function connectForStatus(
   reach: Reach & Pick<ClientOptions, "connectTimeoutMs">,
 ): ReturnType<typeof ClientPool.connect> {
   const options = { ...reach, pin: true, name: "quorate-status" };
-  if (reach.credentials?.party === nobody)
-    return ClientPool.connect({ ...options, token: tokenOfEnvironment() });
-  return ClientPool.connect(options).catch(async (error: unknown) => {
+  if (reach.credentials?.party === nobody) return connect({ ...options, token: tokenOfEnvironment() });
+  return connect(options).catch(async (error: unknown) => {
     // A certificate without a role does not get in.
     const token = error instanceof QuorateError && error.code === "DENIED" ? tokenOfEnvironment() : undefined;
     if (token === undefined) throw error;
-    return ClientPool.connect({ ...options, token });
+    return connect({ ...options, token });
+  });
+}
+
+/** Tries once more if the agent hangs up: a healthy one does that if this process stands still before its hello. */
+async function connect(options: ClientOptions): ReturnType<typeof ClientPool.connect> {
+  return ClientPool.connect(options).catch(async (error: QuorateError) => {
+    if (error.code !== "CANNOT_CONNECT" || !/ closed|EPIPE|ECONNRESET/.test(error.message)) throw error;
+    return ClientPool.connect(options);
   });
 }
 
