@@ -42,9 +42,41 @@ test("each piece has 30 s from the one before, since it waits behind that on a s
   await expect(last).rejects.toThrow("piece 3 within 30 s");
 });
 
+test("the time in which we are suspended does not count against the agent", async () => {
+  const { pieces, send } = await slowBackup(new AbortController().signal);
+  const next = pieces.next();
+  vi.runOnlyPendingTimers();
+  send();
+  expect((await next).done).toBe(false);
+});
+
 test("an abort does not wait for the next piece", async () => {
   const controller = new AbortController();
   const next = (await slowBackup(controller.signal)).pieces.next();
   controller.abort();
   await expect(next).rejects.toMatchObject({ code: "ABORTED" });
+});
+
+test("an agent that has stopped answering for its group is not taken for a group without a leader", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const ask = (_kind: string, _group: string, _at: string, settle: (answer: object) => void): void =>
+    settle({ kind: "refused", refusal: { kind: "closed" } });
+  vi.spyOn(ClientPool.prototype, "watch").mockImplementation((_target, watcher) => {
+    watcher.opened({ ask } as unknown as ClientLink);
+    setImmediate(() => vi.runOnlyPendingTimers());
+    return () => {};
+  });
+  const { signal } = new AbortController();
+  await expect(
+    RemoteBackup.open({
+      agents: ["127.0.0.1:1"],
+      group: "main",
+      at: "linearizable",
+      timeoutMs: 1000,
+      signal,
+    }),
+  ).rejects.toMatchObject({
+    code: "NO_QUORUM",
+    message: "The agent at 127.0.0.1:1 does not answer for the group main.",
+  });
 });

@@ -11,6 +11,7 @@ import { unreachableAgent } from "../net/dial.ts";
 import type { BackupAnswer, ReadAt } from "../net/requests.ts";
 import { endsWithin } from "../platform/ends-within.ts";
 import { controllerUnder } from "../platform/signals.ts";
+import { answerTimer } from "../platform/timer.ts";
 import { abortedError } from "../files/backup/progress.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 import { deniedError } from "../net/gateway.ts";
@@ -143,9 +144,9 @@ export class RemoteBackup {
     if (signal.aborted) throw abortedError();
     const over = controllerUnder(signal);
     const late = new Promise<never>((_resolve, reject) => {
-      const timer = setTimeout(() => reject(stuck(this.#agent, number)), pieceMsMax);
+      const timer = answerTimer(pieceMsMax, () => reject(stuck(this.#agent, number)));
       over.signal.addEventListener("abort", () => {
-        clearTimeout(timer);
+        timer.clear();
         reject(abortedError());
       });
     });
@@ -158,8 +159,7 @@ export class RemoteBackup {
       this.#link.ask("backupPiece", group, number, (piece, failure) => {
         if (piece === undefined) reject(notAnswered(this.#agent, group, failure));
         else if (piece === null) reject(unreadable(this.#agent, `piece ${number}`));
-        // Copy: the piece waits for earlier ones, and the connection's buffer does not last that long.
-        else resolve({ ...piece, bytes: piece.bytes.slice() });
+        else resolve(piece);
       });
     });
   }
@@ -234,13 +234,16 @@ function notOpened(
         "If its disk is full, free some space there, or ask another agent with --agent.",
       );
     case "refused":
-      return ofRefusal(group, answer.refusal);
+      return ofRefusal(agent, group, answer.refusal);
   }
 }
 
-function ofRefusal(group: GroupName, { kind }: Refusal): QuorateError {
-  if (kind === "overloaded") {
+function ofRefusal(agent: string, group: GroupName, { kind }: Refusal): QuorateError {
+  if (kind === "overloaded")
     return notDone("OVERLOADED", "Too many backups are being read there.", "Try again a little later.");
+  if (kind === "closed") {
+    const hint = "Ask another agent with --agent, and look at that one: quorate doctor.";
+    return notDone("NO_QUORUM", `The agent at ${agent} does not answer for the group ${group}.`, hint);
   }
   return notDone(
     "NO_QUORUM",
@@ -261,6 +264,6 @@ function unreadable(agent: string, part: string): QuorateError {
   return notDone(
     "DATA_CORRUPT",
     `The agent at ${agent} can't read ${part} of its snapshot any more.`,
-    "Ask another agent with --agent, and look at that one's disk: quorate doctor.",
+    "If this command was suspended, try again. Otherwise ask another agent with --agent, and look at that one's disk: quorate doctor.",
   );
 }
