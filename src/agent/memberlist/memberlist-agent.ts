@@ -269,7 +269,7 @@ function readSettings(options: MemberlistOptions) {
 }
 
 function checkedMetadata(versions: ProtocolVersions, tags: Uint8Array): Uint8Array {
-  if (tags.length > tagsBytesMax) throw tooLarge("The tags of a member", tagsBytesMax);
+  if (tags.length > tagsBytesMax) throw tooLarge("A member's set of tags", tagsBytesMax);
   return metadataOf(versions, tags);
 }
 

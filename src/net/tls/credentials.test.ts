@@ -192,13 +192,14 @@ describe("a file of keys", () => {
   test("that expires soon is logged once, not for each connection", async () => {
     const keys = await TestKeys.make();
     const notes = new Notes();
-    for (const days of [60, 20, -1]) {
+    for (const days of [60, 20, -1, 2]) {
       const credentials = new Credentials(await keys.add("a", { days }), notes);
       for (let time = 0; time < 10; time++) credentials.refresh();
     }
-    expect(notes.lines).toHaveLength(2);
+    expect(notes.lines).toHaveLength(3);
     expect(notes.lines[0]).toContain("ends in 19 days: make another one with `quorate keys`");
     expect(notes.lines[1]).toContain("has ended");
+    expect(notes.lines[2]).toContain("ends in 1 day:");
   });
 
   test("that ends with its authority says so, and its end is logged at once", async () => {

@@ -9,6 +9,7 @@ import tls, { type SecureContext, type SecureContextOptions, type TLSSocket } fr
 import { badOption } from "../../core/arguments.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import { silentLogger, type Logger } from "../../platform/logger.ts";
+import { counted } from "../../platform/numbers.ts";
 import { dayMs } from "../../core/time-text.ts";
 
 /**
@@ -188,7 +189,7 @@ export class Credentials {
         ? "has ended"
         : daysLeft < 1
           ? "ends within a day"
-          : `ends in ${Math.floor(daysLeft)} days`;
+          : `ends in ${counted(Math.floor(daysLeft), "day")}`;
     this.#logger.warn(
       this.endsWithAuthority
         ? `the certificate in ${this.path} ${when}, like its authority. ${howToReplaceAuthority}`
