@@ -1,8 +1,8 @@
 /** A campaign that a user asked for. */
-import { microsFromMs } from "../core/ids.ts";
 import type { HostedGroup } from "../driver/hosted.ts";
 import type { Clock } from "../driver/world.ts";
 import type { CampaignResult } from "../net/gateway.ts";
+import { inMs } from "../platform/clock.ts";
 
 /** A campaign that does not change this agent's role, because it still hears a leader, ends after this long. */
 export const campaignCheckMs = 1000;
@@ -14,7 +14,7 @@ export function startCampaign(
   done: (result: CampaignResult) => void,
 ): () => boolean {
   const before = hosted.status().term;
-  const waitsUntil = clock.monotonic() + microsFromMs(campaignCheckMs);
+  const waitsUntil = inMs(clock, campaignCheckMs);
   let hasCampaigned = false;
   if (hosted.role !== "leader") hosted.campaign();
   return () => {

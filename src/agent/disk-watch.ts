@@ -2,9 +2,10 @@
  * Checks an agent's disk once a second while it is in use, and logs when it hangs or fills up. Otherwise operators would find
  * out too late: the journal just waits for a hanging disk, and a follower carries on with a full one as long as it can.
  */
-import { microsFromMs, type Micros } from "../core/ids.ts";
+import type { Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
+import { inMs } from "../platform/clock.ts";
 import type { Logger } from "../platform/logger.ts";
 
 /** An agent with a full disk hands over its leadership at most once in this time. */
@@ -54,7 +55,7 @@ export class DiskWatch {
 
   #wait(): void {
     // Timers run before input. After a stall, the event loop must first learn which syncs have ended.
-    this.#stop = this.#scheduler.at(this.#inMs(limits.syncMsMax), () =>
+    this.#stop = this.#scheduler.at(inMs(this.#clock, limits.syncMsMax), () =>
       this.#scheduler.soon(() => this.#check()),
     );
   }
@@ -87,7 +88,7 @@ export class DiskWatch {
     if (++this.#fullChecks % checksPerLook === 0) this.#disk.lookForRoom();
     // The successor's disk may be full too: don't pass leadership round in circles.
     if (this.#handsOverAt !== undefined && this.#clock.monotonic() < this.#handsOverAt) return;
-    this.#handsOverAt = this.#inMs(handOverMs);
+    this.#handsOverAt = inMs(this.#clock, handOverMs);
     this.#handOver();
   }
 
@@ -104,9 +105,5 @@ export class DiskWatch {
       );
     }
     this.#hungMs = hangs ? syncingMs : 0;
-  }
-
-  #inMs(ms: number): Micros {
-    return (this.#clock.monotonic() + microsFromMs(ms)) as Micros;
   }
 }

@@ -17,14 +17,7 @@ import {
   isMembersEntry,
 } from "../core/entry.ts";
 import type { QuorateError } from "../core/errors.ts";
-import {
-  logIndex,
-  microsFromMs,
-  type AgentId,
-  type GroupName,
-  type LogIndex,
-  type Micros,
-} from "../core/ids.ts";
+import { logIndex, type AgentId, type GroupName, type LogIndex } from "../core/ids.ts";
 import type { Changes } from "../core/machine.ts";
 import { allMembers, type Members } from "../core/members.ts";
 import type {
@@ -68,6 +61,7 @@ import {
   routeOfCommand,
 } from "./group-guard.ts";
 import { encodeRejection } from "../state/answers.ts";
+import { inMs } from "../platform/clock.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
 import { isForRecord } from "./proofs/seals.ts";
 import { clientOf, type Subscriber, Subscribers } from "./subscribers.ts";
@@ -395,7 +389,7 @@ export class GroupHub implements GroupObserver {
   /** Like `catchUp`, but false after `timeoutMs`. A pbft group without a quorum may never answer. */
   async catchesUp(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const cancel = this.#after(timeoutMs, () => resolve(false));
+      const cancel = this.#scheduler.at(inMs(this.#clock, timeoutMs), () => resolve(false));
       this.catchUp((isCurrent) => {
         cancel();
         resolve(isCurrent);
@@ -458,10 +452,6 @@ export class GroupHub implements GroupObserver {
     return this.#log.certificate(index, done);
   }
 
-  #after(ms: number, task: () => void): Cancel {
-    return this.#scheduler.at((this.#clock.monotonic() + microsFromMs(ms)) as Micros, task);
-  }
-
   #refuse(
     done: (result: { readonly kind: "refused"; readonly refusal: Refusal }) => void,
     kind: "closed" | "notLeader" = "closed",
@@ -475,7 +465,7 @@ export class GroupHub implements GroupObserver {
     const hosted = this.#hosted;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
     const check = startCampaign(hosted, this.#clock, done);
-    this.#after(campaignCheckMs, () => this.#polls.checkSoon());
+    this.#scheduler.at(inMs(this.#clock, campaignCheckMs), () => this.#polls.checkSoon());
     return this.#polls.add(check, () => done({ kind: "lost" }));
   }
 

@@ -1,7 +1,7 @@
 /** An agent that is about to end hands over its leadership, so that the group need not wait for an election timeout. */
-import { microsFromMs, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
+import { inMs } from "../platform/clock.ts";
 import type { GroupHub } from "./group-hub.ts";
 import { clientIds } from "../state/access.ts";
 
@@ -18,7 +18,6 @@ export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done
     scheduler.soon(done);
     return;
   }
-  const inMs = (ms: number): Micros => (clock.monotonic() + microsFromMs(ms)) as Micros;
   let isOver = false;
   let stopChecking = (): void => {};
   const end = (): void => {
@@ -31,7 +30,7 @@ export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done
   };
   const look = (): void => {
     if (isHandedOver(hub)) end();
-    else stopChecking = scheduler.at(inMs(checkIntervalMs), look);
+    else stopChecking = scheduler.at(inMs(clock, checkIntervalMs), look);
   };
   const leave = hub.subscribe({
     client: clientIds.agent,
@@ -44,7 +43,7 @@ export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done
     },
     closed: end,
   });
-  const stopWaiting = scheduler.at(inMs(limits.handOverMsMax), end);
+  const stopWaiting = scheduler.at(inMs(clock, limits.handOverMsMax), end);
   hub.order({ kind: "transfer", to: undefined }, (result) => {
     const isUnderWay =
       result.kind === "accepted" || (result.kind === "busy" && result.because === "transfer");

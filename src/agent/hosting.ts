@@ -4,7 +4,7 @@
  */
 import { badOption, withoutStop } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
-import { microsFromMs, type AgentId, type GroupName, type Micros } from "../core/ids.ts";
+import type { AgentId, GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { unknownMembers } from "../core/members.ts";
 import { Driver } from "../driver/driver.ts";
@@ -15,6 +15,7 @@ import { logThrift } from "../log/options.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { ReplicatedState } from "../state/replicated.ts";
 import { checksum } from "../platform/checksum.ts";
+import { inMs } from "../platform/clock.ts";
 import { stockKindOf } from "../platform/stock-machines.ts";
 import { unreachedIndexOf } from "../files/cluster-id.ts";
 import { checkGroup, type CheckedGroup, type GroupOptions } from "../driver/group-options.ts";
@@ -316,7 +317,7 @@ export class Hosting {
         anew: removedAt !== undefined,
         snapshotLogBytes: group.snapshotLogBytes,
         // A group in memory ends with its process. In a database, snapshots cost more, and a standby has applied the log already.
-        snapshotsEarly: !(this.#options.snapshots instanceof MemoryDisk) && hasStandbys !== true,
+        snapshotsEarly: !(this.#options.snapshots instanceof MemoryDisk) && !hasStandbys,
         // Members take snapshots at different times. A sole founder needs no such delay, and a shorter log is quicker to replay.
         snapshotPatience: () => (group.members.voters.length === 1 ? 1 : 1 + Math.random() / 2),
       },
@@ -358,8 +359,7 @@ export class Hosting {
 
   /** Returns a function that cancels the task. */
   #after(ms: number, task: () => void): () => void {
-    const { clock, scheduler } = this.#options;
-    return scheduler.at((clock.monotonic() + microsFromMs(ms)) as Micros, task);
+    return this.#options.scheduler.at(inMs(this.#options.clock, ms), task);
   }
 
   #noteDecidedLater(): void {

@@ -2,9 +2,9 @@
  * The calls that wait at one group: watchers of keys, and polls for anything else. After a change, one later turn checks them all,
  * in slices of time.
  */
-import { microsFromMs, type Micros } from "../core/ids.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { Cancel } from "../net/gateway.ts";
+import { inMs } from "../platform/clock.ts";
 import { ChangeWaiters, type ChangesWanted, type WatchedState } from "./change-waiters.ts";
 import { timeSlice } from "../driver/time-slice.ts";
 import { WatcherBacklog } from "./watcher-backlog.ts";
@@ -59,7 +59,7 @@ export class LongPolls {
   }
 
   watch({ filter, from, done, passed, cancelled }: Omit<ChangesWanted, "dueAt">): Cancel {
-    const dueAt = this.#clock.monotonic() + microsFromMs(changesToldMs);
+    const dueAt = inMs(this.#clock, changesToldMs);
     const cancel = this.#watchers.add({ filter, from, dueAt, done, passed, cancelled });
     this.checkSoon();
     return cancel;
@@ -87,8 +87,7 @@ export class LongPolls {
   /** Checks again within `ms`, even if nothing changes. It may be sooner: calls with the same delay share a timer. */
   checkWithin(ms: number): void {
     if (this.#timers.has(ms)) return;
-    const at = (this.#clock.monotonic() + microsFromMs(ms)) as Micros;
-    const cancel = this.#scheduler.at(at, () => {
+    const cancel = this.#scheduler.at(inMs(this.#clock, ms), () => {
       this.#timers.delete(ms);
       this.checkSoon();
     });
