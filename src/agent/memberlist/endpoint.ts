@@ -28,13 +28,9 @@ export function addressOf({ host, port }: Endpoint): Address {
   const groups = Buffer.from(host)
     .toString("hex")
     .replace(/.{4}(?!$)/g, "$&:");
-  const text = shortest(`[${groups}]`);
+  // The host of a URL always has the shortest form, in hexadecimal groups.
+  const text = new URL(`http://[${groups}]`).hostname;
   // An IPv4 address mapped to IPv6.
   if (/^\[::ffff:[^:]+:[^:]+\]$/.test(text)) return addressOf({ host: host.subarray(12), port });
   return `${text}:${port}` as Address;
-}
-
-/** The host of a URL always has the shortest form, in hexadecimal groups. */
-function shortest(host: string): string {
-  return new URL(`http://${host}`).hostname;
 }
