@@ -218,7 +218,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     });
   }
 
-  /** Like `ask`, but the caller encodes the question and decodes the answer. */
+  /** Like `ask`, but the caller encodes the question and decodes the answer. Released, so it stays public. */
   request(
     kind: FrameKind,
     answerKind: FrameKind,

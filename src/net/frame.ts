@@ -106,7 +106,7 @@ export interface OutgoingFrame {
 
 const copiedBytesMax = 16 * 1024;
 
-/** Heads and tails up to 16 KiB in all are copied behind the header, into one piece; larger ones are passed on as they are. */
+/** A frame of up to 16 KiB becomes one piece. In a larger one, only the head is copied, and the tail is passed on as it is. */
 export function encodeFrame(
   kind: FrameKind,
   group: string,
