@@ -167,6 +167,8 @@ function fromSystem(error: unknown): Failure | undefined {
   const code = diskCodeOf(error);
   if (code === "ENOENT" && syscall === "uv_cwd")
     return refusal(code, "The current folder was removed.", "Change to another one.").failure;
+  if (syscall === "uv_os_homedir")
+    return refusal("ENOENT", "This user has no home folder.", "Name one with HOME.").failure;
   const known = code === undefined ? undefined : systemErrors[code];
   if (code === undefined || known === undefined) return undefined;
   // Names the owner, and how to fix it.

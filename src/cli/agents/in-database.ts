@@ -13,8 +13,9 @@ export async function findInDatabase(
   options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string; timeout?: number },
   interrupts: AbortSignal,
 ): Promise<void> {
-  const url = options.data ?? process.env["QUORATE_DATA"];
-  if (!isDatabaseUrl(url) || !command.options.some(({ long }) => long === "--data")) return;
+  const about = command.options.find(({ long }) => long === "--data")?.description ?? "";
+  const url = options.data ?? (about.includes("QUORATE_DATA") ? process.env["QUORATE_DATA"] : undefined);
+  if (!isDatabaseUrl(url)) return;
   if (hosting.has(command.name())) return void (options.database = url);
   if (options.agent === undefined || (command.parent?.name() === "members" && command.name() !== "list"))
     throw usageFailure(

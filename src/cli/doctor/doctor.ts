@@ -28,7 +28,7 @@ import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
 import { clusterFindings } from "./cluster-checks.ts";
 import { memberFindings } from "../../client/diagnosis/group-findings.ts";
-import { hookScriptPath, hostNames } from "../setup/hosts.ts";
+import { hasHooks, hostNames } from "../setup/hosts.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 
 /** For further groups we show only what is wrong. */
@@ -63,7 +63,7 @@ async function hookFindings(
   { io }: CommandContext,
 ): Promise<readonly Finding[]> {
   const found = new Findings("hooks");
-  const isSetUp = hostNames.some((host) => existsSync(hookScriptPath(host, io.environment)));
+  const isSetUp = hostNames.some((host) => hasHooks(host, io.environment));
   if (!isSetUp || data !== undefined || agent.length > 0) return [];
   const folder = findDataFolder();
   const folders = folder === undefined ? [] : [folder, ...agentFoldersIn(folder)];

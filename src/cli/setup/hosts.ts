@@ -1,4 +1,5 @@
 /** What `quorate setup` changes for each host of coding agents. */
+import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 
@@ -21,7 +22,16 @@ const scriptName = "quorate-hook.sh";
 /** Our command in JSON, in any folder. The user's own scripts may have similar names. */
 const hookMark = /[\\/]quorate-hook\.sh\S* (?:claude|codex) \\"\$PPID\\"/;
 
-export function hookScriptPath(host: HostName, environment: Environment): string {
+export function hasHooks(host: HostName, environment: Environment): boolean {
+  try {
+    return existsSync(hookScriptPath(host, environment));
+  } catch {
+    // In a container, the user id may have no home.
+    return false;
+  }
+}
+
+function hookScriptPath(host: HostName, environment: Environment): string {
   const [variable, usual] = host === "codex" ? ["CODEX_HOME", ".codex"] : ["CLAUDE_CONFIG_DIR", ".claude"];
   return resolve(environment[variable] || join(homedir(), usual), scriptName);
 }
