@@ -133,7 +133,7 @@ export function verifyCommand(context: CommandContext): Command {
       says,
       policy: policy === undefined ? undefined : checkPolicy(policy),
     };
-    const trusted = { keys: membersFor(keys === undefined ? {} : { members: keys }) };
+    const trusted = { keys: membersFor(keys) };
     const verdict = verifyCertificate(bytes, { ...trusted, ...expected });
     if (verdict.kind === "invalid") {
       throw invalidProof(

@@ -72,7 +72,7 @@ function verifyCommand(context: CommandContext): Command {
     "quorate evidence verify main-agent_1.json --members cluster.json",
   ]).argument("<file>", "a file listed by `quorate evidence`");
   return context.act(withMembers(command), async (file: string, options: MembersOptions) => {
-    const verdict = verifyEvidence(readFileSync(file), { members: membersFor(options) });
+    const verdict = verifyEvidence(readFileSync(file), { members: membersFor(options.members) });
     if (verdict.kind === "invalid") throw invalidProof(file, verdict.why, "Don't blame any member for it.");
     const { paint } = context.printers.out;
     const [what = "", ...said] = accusationLines(verdict);

@@ -1,5 +1,5 @@
 /** Finds the members' public keys, with which certificates and evidence are verified offline. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import type { Command } from "commander";
 
 import { MalformedError } from "../../core/errors.ts";
@@ -10,7 +10,6 @@ import { type CommandFailure, refusal, usageFailure } from "../failure.ts";
 
 export interface MembersOptions {
   readonly members?: string;
-  readonly offline?: boolean;
 }
 
 export function withMembers(command: Command): Command {
@@ -29,11 +28,11 @@ export function readAsUtf8(path: string): Buffer {
 }
 
 /** The named file, or that of the nearest agent. Throws if there is none, or if it has no keys. */
-export function membersFor({ members }: MembersOptions): Uint8Array {
-  const path = members ?? membersFileNear(findDataFolder());
+export function membersFor(named: string | undefined): Uint8Array {
+  const path = named ?? membersFileNear(findDataFolder());
   if (path === undefined) {
     throw usageFailure(
-      "The members are unknown: there is no agent's data here.",
+      "The members are unknown: no agent here has a cluster.json.",
       "Name their cluster.json with --members. Get it from a source that you trust.",
     );
   }
@@ -51,11 +50,9 @@ export function membersFor({ members }: MembersOptions): Uint8Array {
   return bytes;
 }
 
-/** The `cluster.json` of the first agent in a folder of `up`, or of a single agent's folder. */
+/** The first `cluster.json` in a folder of `up`, or in a single agent's folder. A folder of `Agent.init` has none. */
 export function membersFileNear(folder: string | undefined): string | undefined {
-  if (folder === undefined) return undefined;
-  const [first] = dataFoldersIn(folder);
-  return first && clusterFileIn(first);
+  return folder === undefined ? undefined : dataFoldersIn(folder).map(clusterFileIn).find(existsSync);
 }
 
 /** For a certificate or evidence that does not hold. */

@@ -1,0 +1,18 @@
+/** Goal: the members' keys are looked for only in files that exist. Method: data folders in a temporary folder. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+
+import { membersFileNear } from "./members-file.ts";
+
+test("a data folder without a cluster.json, like one of Agent.init, is passed over", () => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-members-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const file of ["a/identity.json", "b/cluster.json"]) {
+    mkdirSync(join(folder, file, ".."));
+    writeFileSync(join(folder, file), "");
+  }
+  expect(membersFileNear(join(folder, "a"))).toBeUndefined();
+  expect(membersFileNear(folder)).toBe(join(folder, "b", "cluster.json"));
+});
