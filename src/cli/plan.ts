@@ -11,6 +11,7 @@ import type { CommandContext } from "./context.ts";
 import { exitCodes, interruption, usageFailure } from "./failure.ts";
 import { measureAgents } from "./measure.ts";
 import { type ConnectionOptions, newCommand, wholeNumber, withConnection } from "./options.ts";
+import { canAsk } from "./terminal/confirm.ts";
 
 interface PlanOptions
   extends ConnectionOptions, Partial<Judgement>, Pick<Stakes, "faults" | "failures" | "agents" | "proof"> {
@@ -39,7 +40,7 @@ export function planCommand(context: CommandContext): Command {
     .option(
       "--disagreement <cost>",
       "the cost if two agents act on different values, in any unit; or never",
-      cost,
+      costOrNever,
     )
     .option("--delay <cost>", "the cost of each second of waiting, in the same unit", cost)
     .addOption(
@@ -107,7 +108,7 @@ function stakesOf(options: PlanOptions): Stakes {
 
 /** Asks the five questions. Flags that were given override the answers. */
 async function ask(options: PlanOptions, context: CommandContext): Promise<PlanOptions> {
-  if (process.stdin.isTTY !== true || !context.printers.err.isTerminal)
+  if (!canAsk(context))
     throw usageFailure(
       "There is no terminal to ask at.",
       "Give --disagreement and --delay, or see quorate plan --help.",
@@ -125,7 +126,7 @@ async function ask(options: PlanOptions, context: CommandContext): Promise<PlanO
   };
   const disagreement = await answer(
     "1. What does it cost if two agents act on different values? (a number, or never)",
-    cost,
+    costOrNever,
   );
   const delay = await answer("2. What does each second of waiting cost, in the same unit?", cost);
   const faults = (await answer("3. May a member lie, and not only crash? [y/N]", yes)) ? "lies" : "crash";
@@ -186,9 +187,12 @@ function answerLines(planned: Plan): string[] {
 
 /** A comma could separate thousands or decimals, so we refuse it. */
 function cost(text: string): number {
-  if (/^(never|inf(inity)?)$/i.test(text)) return Infinity;
   if (/^(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i.test(text)) return Number(text);
   throw new InvalidArgumentError("Give a number like 50, 0.1 or 1e-5, without commas or a unit.");
+}
+
+function costOrNever(text: string): number {
+  return /^(never|inf(inity)?)$/i.test(text) ? Infinity : cost(text);
 }
 
 function share(text: string): number {

@@ -25,14 +25,15 @@ test("quorate plan measures running agents, and refuses impossible demands and i
 }, 60_000);
 
 test.runIf(process.platform === "linux")(
-  "quorate plan asks five questions at a terminal, and again after a wrong answer",
+  "quorate plan asks five questions, also at a dumb terminal, and again after a wrong answer",
   async () => {
     await using place = new Workplace();
-    const asking = place.start(["plan"], {}, atTerminal);
+    const asking = place.start(["plan"], { TERM: "dumb" }, atTerminal);
     for (const [question, answer] of [
       [/1\. /, "much"],
       [/Give a number[^]*1\. /, "50"],
-      [/2\. What/, "0.1"],
+      [/2\. What/, "never"],
+      [/2\. What[^]*Give a number[^]*2\. What/, "0.1"],
       [/3\. /, "y"],
       [/4\. /, ""],
       [/5\. /, "n"],
