@@ -16,6 +16,7 @@ test("bash completes commands, aliases and options, and leaves everything else t
   expect(completed("quorate", "queue", "enqueue", "mail", "--del")).toBe("--delay");
   expect(completed("quorate", "rm", "--req")).toBe("--request-id");
   expect(completed("quorate", "members", "--fl")).toBe("--fleet");
+  expect(completed("quorate", "attest", "--sa")).toBe("");
   expect(completed("quorate", "backup", "")).toBe("");
   expect(completed("quorate", "lock", "a", "--", "ls", "--")).toBe("");
 });

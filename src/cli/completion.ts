@@ -2,7 +2,7 @@
 import { Argument, type Command } from "commander";
 
 import type { CommandContext } from "./context.ts";
-import { newCommand } from "./options.ts";
+import { defaultCommands, newCommand } from "./options.ts";
 
 export function completionCommand(context: CommandContext): Command {
   const command = newCommand("completion", "print a script that completes commands and options", [
@@ -27,7 +27,7 @@ function nodesOf(command: Command, lines: readonly string[]): readonly [Completi
   const help = command.createHelp();
   const inner = help.visibleCommands(command);
   // `quorate members` is `quorate members list`, so it takes the same options.
-  const options = [command, ...(command.parent === null ? [] : command.commands.slice(0, 1))]
+  const options = [command, defaultCommands.get(command) ?? command]
     .flatMap((one) => help.visibleOptions(one))
     .flatMap(({ long }) => long ?? []);
   const next = [...new Set([...inner.map((one) => one.name()), ...options])].join(" ");
