@@ -144,7 +144,7 @@ async function untilLost(lock: FolderLock, signal: AbortSignal): Promise<void> {
 function progressOf({ agents }: Cluster): string {
   const reading = agents.filter((agent) => agent.isReading).map(({ id }) => id);
   if (reading.length === 0) return "starting the agents";
-  return `starting: ${reading.join(", ")} load their data, which takes a while if it is large`;
+  return `starting: loading the data of ${reading.join(", ")}, which takes a while if it is large`;
 }
 
 /** Says where the old data is. */

@@ -12,7 +12,7 @@ import { probeSyncs, type SyncProbeResult } from "./sync-probe.ts";
 const slowSyncMs = 10;
 /** With fewer syncs than this, the 99th percentile is just one outlier. */
 const manySyncs = 50;
-/** We warn below the 64 segments that a journal keeps. Room for less than two is a problem. */
+/** We warn below 1 GiB. Room for less than two of the journal's segments is a problem. */
 const roomWarningBytes: number = limits.segmentBytes * 64;
 const roomProblemBytes: number = limits.segmentBytes * 2;
 

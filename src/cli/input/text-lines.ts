@@ -54,6 +54,6 @@ export function tooLong(
 ): QuorateError {
   return new QuorateError("TOO_LARGE", `${name} has more than ${max} bytes ${where}.`, {
     outcome: "notDone",
-    hint: "Only a file of decisions or tasks, with one JSON value a line, may have any size.",
+    hint: "Only a file of decisions or tasks, with one value a line or row, may have any size.",
   });
 }

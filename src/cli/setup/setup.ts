@@ -15,6 +15,7 @@ import { Argument, type Command, Option } from "commander";
 
 import { isPresent } from "../../files/access.ts";
 import { makeFolderDurably, renameDurably, writeSynced } from "../../files/durable-file.ts";
+import { counted } from "../../platform/numbers.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
 import { newCommand } from "../options.ts";
@@ -85,7 +86,8 @@ export function setupCommand(context: CommandContext): Command {
       for (const line of adds) err.line(err.paint("dim", `  ${remove ? "-" : "+"} ${line}`));
     }
     if (!remove && !context.json) err.line("Options and settings that you added to the server's entry stay.");
-    if (!yes) await confirm(context, `This would change ${files.length} files.`, "Change these files?");
+    if (!yes)
+      await confirm(context, `This would change ${counted(files.length, "file")}.`, "Change these files?");
     // The host may have written them while we asked, so we read them again. The script comes first and goes last,
     // because a hook without it blocks every tool.
     for (const edit of remove ? edits.toReversed() : edits) write(edit.path, change(edit));

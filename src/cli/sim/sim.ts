@@ -57,7 +57,7 @@ function withOptions(command: Command): Command {
     )
     .option(
       "--agents <n>",
-      "number of agents; up to 7, with gossip up to 1000 (default: 1 to 5, by the seed)",
+      "number of agents; up to 7, with gossip up to 1000 (default: by the seed)",
       wholeNumber(1, limits.localFleetMax),
     )
     .option(

@@ -15,7 +15,7 @@ import { type ExitCode, exitCodes, refusal } from "../failure.ts";
 import { untilInterrupted } from "../interrupts.ts";
 import { firstPortOption, newCommand, upFolderOption, withCommands, withMechanism } from "../options.ts";
 import { packageRoot } from "../package-root.ts";
-import { upFolder } from "../places.ts";
+import { dataHint, upFolder } from "../places.ts";
 import { counted } from "../../platform/numbers.ts";
 import { reportedFailure } from "../agents/await-leader.ts";
 import { nextCommands } from "../agents/up.ts";
@@ -65,7 +65,8 @@ function crashCommand(context: CommandContext): Command {
       throw refusal("DATA_EXISTS", what, "Use a separate folder: quorate tour --data tour.");
     }
     const { mechanism, port: firstPort, file } = options;
-    const ending = `The data stays in ${folder}; quorate up continues from it.`;
+    const up = `quorate up${options.data === undefined ? "" : dataHint(folder)}`;
+    const ending = `The data stays in ${folder}; ${up} continues from it.`;
     return guide(context, file, { folder, firstPort, choice: { mechanism } }, crashTour, ending);
   });
 }
