@@ -6,7 +6,7 @@ import { shellQuoted } from "../core/shell-quoted.ts";
 import { type ClientRole, type Grant, localClients, otherCertificates } from "../state/grants.ts";
 import { type OpenLog, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
-import { collected, newCommand, withCommands } from "./options.ts";
+import { newCommand, repeatedOption, withCommands } from "./options.ts";
 import { tableLines } from "./terminal/table.ts";
 import { shownText } from "./input/values.ts";
 import type { OwnRights } from "../faces/access-face.ts";
@@ -114,10 +114,14 @@ function revokeCommand(context: CommandContext): Command {
 
 function withRole(command: Command): Command {
   const role = new Option("--role <role>", "read; write; or admin, who also changes members and roles");
-  const prefix = new Option("--prefix <text>", "only for keys and names that begin so; may be repeated");
+  const prefix = repeatedOption(
+    "--prefix <text>",
+    "only for keys and names that begin so; may be repeated",
+    "all",
+  );
   return command
     .addOption(role.choices(["read", "write", "admin"]).makeOptionMandatory())
-    .addOption(prefix.argParser(collected).default([], "all"))
+    .addOption(prefix)
     .option("--everywhere", "lift the prefixes that the name had");
 }
 

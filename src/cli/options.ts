@@ -128,9 +128,11 @@ export function withConnection(command: Command, timeoutDefault = "5s"): Command
       `folder of \`quorate up\`, one agent's data folder, or a database's URL (default: ${nearestFolder})`,
     )
     .addOption(
-      new Option("--agent <host:port>", "talk to this agent instead; repeat it to name fallbacks")
-        .argParser(collected)
-        .default([], "those of --data"),
+      repeatedOption(
+        "--agent <host:port>",
+        "talk to this agent instead; repeat it to name fallbacks",
+        "those of --data",
+      ),
     )
     .option(
       "--keys <file>",
@@ -182,6 +184,11 @@ export function timeOption(
   words: string = byDefault,
 ): Option {
   return new Option(flags, summary).argParser(timeMs).default(timeMs(byDefault), words);
+}
+
+/** An option that may be repeated. `words` says in the help what holds without it. */
+export function repeatedOption(flags: string, summary: string, words = "none"): Option {
+  return new Option(flags, summary).argParser(collected).default([], words);
 }
 
 /** Parser for an option that may be repeated. */

@@ -18,7 +18,7 @@ import type { CommandContext } from "../context.ts";
 import { failureFrom, showStack, type ExitCode, exitCodes, usageFailure } from "../failure.ts";
 import { untilInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
-import { addressFrom, collected, newCommand, timeUpTo, wholeNumber } from "../options.ts";
+import { addressFrom, newCommand, repeatedOption, timeUpTo, wholeNumber } from "../options.ts";
 import { type Logger, withoutErrors } from "../../platform/logger.ts";
 import { withDatabaseDefault } from "./in-database.ts";
 import { setAgentFlags } from "../start/engine-flags.ts";
@@ -67,12 +67,10 @@ export function agentCommand(context: CommandContext): Command {
     )
     .option("--keys <file>", "its keys, needed for other machines (default: keys.pem in its folder)")
     .addOption(
-      new Option(
+      repeatedOption(
         "--join <host:port>",
         "an agent through which to find the others, besides those in cluster.json; may be repeated",
-      )
-        .argParser(collected)
-        .default([], "none"),
+      ),
     )
     .addOption(
       new Option(

@@ -1,4 +1,4 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 
 import { agentId, groupDefault } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
@@ -28,8 +28,8 @@ import {
   groupChoice,
   namedAddress,
   newCommand,
+  repeatedOption,
   withGroupChoice,
-  collected,
 } from "../options.ts";
 import { groupList, groupsToJoin } from "../other-groups.ts";
 import { type BackupToRestore, backupToRestore, gatesFromOption, programLines } from "../data/restore.ts";
@@ -65,11 +65,7 @@ export function initCommand(context: CommandContext): Command {
     .argument("[agents...]", "all agents of a new cluster, each as id=host:port: creates a folder for each")
     .option("--id <name>", "name of the agent, to create just one")
     .option("--listen <host:port>", "its address", addressFrom)
-    .addOption(
-      new Option("--peer <id=host:port>", "another agent of the cluster; repeat it for each")
-        .argParser(collected)
-        .default([], "none"),
-    )
+    .addOption(repeatedOption("--peer <id=host:port>", "another agent of the cluster; repeat it for each"))
     .option("--data <folder>", "the folder to create")
     .option("--cluster <id>", "its cluster, the same for all its agents (default: a new one)")
     .option(

@@ -198,9 +198,7 @@ async function clear(folder: string): Promise<string | undefined> {
   return clearClusterFolder(folder);
 }
 
-/**
- * Creates the folder. If another process created it at the same time, returns the agents there; otherwise undefined.
- */
+/** Creates the folder. If another process created it at the same time, returns the agents there; otherwise undefined. */
 async function create({
   folder,
   agents = agentsDefault,

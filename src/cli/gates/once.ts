@@ -1,5 +1,5 @@
 import type { Writable } from "node:stream";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import {
@@ -21,7 +21,7 @@ import { CommandFailure, interruption, refusal, exitCodes, showFailure } from ".
 import { missingAt } from "../../state/gate-rows.ts";
 import { fitsGate } from "../../state/gate-rules.ts";
 import { untilInterrupted } from "../interrupts.ts";
-import { collected, type NamedOptions, newCommand, timeMs, timeOption, withName } from "../options.ts";
+import { type NamedOptions, newCommand, repeatedOption, timeMs, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
 interface OnceOptions extends NamedOptions {
@@ -65,9 +65,10 @@ export function onceCommand(context: CommandContext): Command {
     .option("--wait <time>", "how long to wait for another run, or for approvals (default: no limit)", timeMs)
     .addOption(timeOption("--ttl <time>", "in doubt if this process is silent for this long", "10s"))
     .addOption(
-      new Option("--approver <name>", "who must approve it first (`quorate gates approve`); may be repeated")
-        .argParser(collected)
-        .default([], "none"),
+      repeatedOption(
+        "--approver <name>",
+        "who must approve it first (`quorate gates approve`); may be repeated",
+      ),
     )
     .option(
       "--ask",

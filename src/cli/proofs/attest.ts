@@ -1,6 +1,6 @@
 /** `quorate attest`: signs statements about files, and judges them by policies. */
 import { existsSync } from "node:fs";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 
 import type { About } from "../../attestation/verdict.ts";
 import { toBase64Url } from "../../core/byte-text.ts";
@@ -9,7 +9,7 @@ import type { Explanation } from "../../state/statements.ts";
 import { useGroup, useGroupAsPerson } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
-import { collected, type NamedOptions, newCommand, single, timeUpTo } from "../options.ts";
+import { type NamedOptions, newCommand, repeatedOption, single, timeUpTo } from "../options.ts";
 import { tableLines } from "../terminal/table.ts";
 import { shownText } from "../input/values.ts";
 import { verifyCommand } from "./cert.ts";
@@ -70,9 +70,7 @@ function sayCommand(context: CommandContext, verdict: "affirm" | "deny"): Comman
     ),
   )
     .addOption(
-      new Option("--evidence <thing>", "a report or log; only its hash is kept; may be repeated")
-        .argParser(collected)
-        .default([], "none"),
+      repeatedOption("--evidence <thing>", "a report or log; only its hash is kept; may be repeated"),
     )
     .option("--expires <time>", "it counts only so long (default: for ever)", timeUpTo("3650d"))
     .option(

@@ -11,10 +11,7 @@ import { dataFolders } from "../places.ts";
 import { membersFor, invalidProof, withMembers, type MembersOptions } from "./members-file.ts";
 
 /** An evidence file of an agent, not verified yet. */
-type EvidenceFile = { readonly file: string } & (EvidenceSummary | Unreadable);
-interface Unreadable {
-  readonly why: string;
-}
+type EvidenceFile = { readonly file: string } & (EvidenceSummary | { readonly why: string });
 
 export function evidenceCommand(context: CommandContext): Command {
   const command = newCommand("evidence", "list members that are proven to have lied (pbft)", [

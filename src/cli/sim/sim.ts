@@ -30,7 +30,7 @@ export function simCommand(context: CommandContext): Command {
 }
 
 function withOptions(command: Command): Command {
-  const seed = wholeNumber(0, Number.MAX_SAFE_INTEGER);
+  const seed = wholeNumber(0);
   return command
     .optionsGroup("How many runs:")
     .option("--seed <n>", "run this seed, and report all details", seed)
@@ -70,7 +70,7 @@ function withOptions(command: Command): Command {
     .option(
       "--steps <n>",
       "end each run after this many steps, without waiting for it to converge",
-      wholeNumber(1, Number.MAX_SAFE_INTEGER),
+      wholeNumber(1),
     )
     .option("--storm", "many kinds of faults all the time, with 2 to 6 agents that join and leave")
     .option("--light", "no faults and little load: for measuring the simulator")

@@ -1,4 +1,4 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 
 import { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -10,9 +10,9 @@ import { type OpenLog, useGroup, useGroupAsPerson } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, exitCodes, refusal, usageFailure, type ExitCode } from "../failure.ts";
 import {
-  collected,
   type ConnectionOptions,
   newCommand,
+  repeatedOption,
   single,
   timeOption,
   timeUpTo,
@@ -103,11 +103,7 @@ function openCommand(context: CommandContext): Command {
       "how many votes have to be cast, abstentions included (default: more than half)",
       wholeNumber(1),
     )
-    .addOption(
-      new Option("--veto <voter>", "no choice wins against this voter; may be repeated")
-        .argParser(collected)
-        .default([], "none"),
-    )
+    .addOption(repeatedOption("--veto <voter>", "no choice wins against this voter; may be repeated"))
     .addOption(
       timeOption(
         "--closes <time>",
