@@ -27,7 +27,7 @@ export class CommandContext {
   }
 
   /**
-   * Makes `run` the action of `command`. Its last argument are the options, including those given before the command's name. It resolves to
+   * Makes `run` the action of `command`. Its last argument holds the options, including those given before the command's name. It resolves to
    * the exit code, which may be that of a program that the command ran; nothing means success.
    */
   act<Values extends readonly unknown[]>(

@@ -73,7 +73,7 @@ export function mcpCommand(context: CommandContext): Command {
 }
 
 async function openOrStart(options: McpOptions, tree: Worktree, context: CommandContext): Promise<OpenLog> {
-  // By the project's root, so that sessions in its subfolders and submodules find each other.
+  // A new folder goes into the project's root, so that sessions in its subfolders and submodules find each other.
   const folder = (): string => upFolder(options.data, tree.root);
   const open = async () =>
     openLog(options.agent.length > 0 ? options : { ...options, data: folder() }, context);

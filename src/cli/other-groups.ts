@@ -13,7 +13,7 @@ import type { MemberRoles } from "../faces/member-changes.ts";
 import { type GroupStatus, takesPart } from "../net/gateway.ts";
 import { refusal } from "./failure.ts";
 
-/** Other groups, in which an agent that is removed stays a member, or which a newcomer hosts without being one. */
+/** Other groups that need the same change: a removed agent is still their member, or a newcomer hosts them and is no member. */
 export interface LeftOut {
   readonly agent: string;
   readonly isMember: boolean;
@@ -56,7 +56,7 @@ export async function groupsLeftOut(
   });
 }
 
-/** Otherwise the change would begin, and wait for ever. */
+/** Throws if the newcomer could never catch up: the change would begin, and wait for ever. */
 function requireReady(
   newcomer: AgentView,
   group: string,
@@ -93,7 +93,7 @@ function warnOfUnhosted(
   );
 }
 
-/** Tells which of `groups` a new agent must not found. It helps to found one that names it and has no entry anywhere: that may need its vote. */
+/** The `groups` that a new agent must join, not found. It founds only one that names it and has no entries yet, which may need its vote. */
 export async function groupsToJoin(
   groups: readonly string[],
   places: readonly AgentPlace[],

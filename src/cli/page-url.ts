@@ -25,7 +25,7 @@ export function withUrl(command: Command): Command {
   );
 }
 
-/** That of the first agent that serves. `last` comes first, because a browser is signed in to one agent only. */
+/** The URL of the first agent that serves the page. We prefer `last`, because a browser is signed in to one agent only. */
 export async function pageUrl(options: PageOptions, last?: string): Promise<string> {
   if (options.url !== undefined) return options.url;
   const places = runningPlaces(agentPlaces(options));

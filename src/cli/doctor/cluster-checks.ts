@@ -156,7 +156,7 @@ function findCopies(found: Findings, running: readonly AgentView[]): void {
   }
 }
 
-/** The findings of their groups say what is wrong with these. */
+/** Voters whose data folder was made anew. We skip them, because the findings of their groups report them. */
 function madeAnew(running: readonly AgentView[]): ReadonlySet<string> {
   const groups = new Set(running.flatMap((view) => [...view.groups.keys()]));
   return new Set([...groups].flatMap((group) => votersMadeAnew(running, group)).map(({ id }) => id));

@@ -19,7 +19,7 @@ export type SyncProbeResult =
   | { readonly kind: "refused"; readonly error: string };
 
 /** What the child process prints. */
-type Said = { readonly times: readonly number[] } | { readonly error: string };
+type ProbeOutput = { readonly times: readonly number[] } | { readonly error: string };
 
 const timeoutMs = 5000;
 
@@ -55,7 +55,7 @@ export async function probeSyncs(folder: string): Promise<SyncProbeResult> {
 function probedFrom(text: string): SyncProbeResult {
   const said = JSON.parse(
     text === "" ? '{"error":"the process that measures syncs ended without an answer"}' : text,
-  ) as Said;
+  ) as ProbeOutput;
   if ("error" in said) return { kind: "refused", error: said.error };
   return { kind: "synced", syncs: syncReport(Float64Array.from(said.times)) };
 }
@@ -67,7 +67,7 @@ function probedFrom(text: string): SyncProbeResult {
 function timeSyncs(fs: typeof Fs, path: string, sectorBytes: number): void {
   const [fileBytes, syncsMax, msMax] = [1024 * 1024, 64, 1000];
   const { fdatasyncSync, openSync, unlinkSync, writeSync } = fs;
-  const say = (said: Said): boolean => process.stdout.write(JSON.stringify(said));
+  const say = (said: ProbeOutput): boolean => process.stdout.write(JSON.stringify(said));
   try {
     const file = openSync(path, "wx", 0o600);
     // Unlinked at once, so that no file is left even if this process is killed.

@@ -132,7 +132,7 @@ async function setRule(
     `This is the token of ${name}, shown only once. Keep it where your bots can't read it.`,
     "With it, let people in: quorate login NAME, or quorate access token NAME --role write",
   ];
-  // Print the token before the demotion, since this command may die, and in the first line, since `head` drops the others unnoticed.
+  // Print the token before the demotion, because this command may die. It comes first, because `head` silently drops later lines.
   await context.deliver(
     { ...rule, ...(token !== undefined && { admin: { name, token } }) },
     token === undefined ? lines : [...handedOver, ...lines],

@@ -59,7 +59,7 @@ export async function saveCertificate(
     return ofVoter;
   });
   const allKeys = await log.state.statements.keys(call);
-  // Clients may have signed before they registered their keys.
+  // Verify without the clients' keys first: a client may have signed before it registered its key.
   const keys = encodeJson({ ...(decodeJson(allKeys) as object), clients: {} });
   let verdict = verifyCertificate(bytes, { keys });
   for (

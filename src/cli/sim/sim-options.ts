@@ -74,10 +74,10 @@ export function checkOptions(options: SimOptions): void {
   if (one !== undefined && !isOne) throw usageFailure(`--${one} needs a single run.`, "Add --seed.");
   const many = manyRunsOptions.find(given);
   if (many !== undefined && isOne) throw usageFailure(`--${many} is for many runs.`, "Leave it out.");
-  if (options.mechanism === "pbft" || options.mechanism === "gossip") checkWithoutLog(options);
+  if (options.mechanism === "pbft" || options.mechanism === "gossip") checkPbftOrGossip(options);
 }
 
-function checkWithoutLog(options: SimOptions): void {
+function checkPbftOrGossip(options: SimOptions): void {
   if (options.page === true && (options.agents ?? 0) > 100)
     throw usageFailure("The page shows up to 100 agents.", "Give fewer.");
   const other = clusterOptions.find((name) => options[name] !== undefined);

@@ -67,7 +67,7 @@ function crashCommand(context: CommandContext): Command {
     const { mechanism, port: firstPort, file } = options;
     const up = `quorate up${options.data === undefined ? "" : dataHint(folder)}`;
     const ending = `The data stays in ${folder}; ${up} continues from it.`;
-    return guide(context, file, { folder, firstPort, choice: { mechanism } }, crashTour, ending);
+    return runTour(context, file, { folder, firstPort, choice: { mechanism } }, crashTour, ending);
   });
 }
 
@@ -95,7 +95,7 @@ function byzantineCommand(context: CommandContext): Command {
     process.stdout.on("error", () => {});
     let hasFailed = false;
     try {
-      return await guide(context, file, cluster, byzantineTour, ending);
+      return await runTour(context, file, cluster, byzantineTour, ending);
     } catch (error) {
       // Keep the agents' data and logs, if there are any, for a bug report.
       hasFailed = !context.interrupts.aborted && existsSync(cluster.folder);
@@ -124,7 +124,7 @@ async function readForTour(path: string, signal: AbortSignal): Promise<FileDecis
 }
 
 /** Starts the agents and runs the tour. On a terminal they then keep running until Ctrl-C. `ending`: says what becomes of their data. */
-async function guide(
+async function runTour(
   context: CommandContext,
   file: string | undefined,
   cluster: Omit<ClusterOptions, "agents" | "needed">,
