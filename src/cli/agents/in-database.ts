@@ -13,6 +13,7 @@ export async function findInDatabase(
   options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string; timeout?: number },
   interrupts: AbortSignal,
 ): Promise<void> {
+  // The variable counts only if the help names it as the default of --data.
   const about = command.options.find(({ long }) => long === "--data")?.description ?? "";
   const url = options.data ?? (about.includes("QUORATE_DATA") ? process.env["QUORATE_DATA"] : undefined);
   if (!isDatabaseUrl(url)) return;

@@ -2,7 +2,6 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 
 import { groupDefault } from "../../core/ids.ts";
-import type { Call } from "../../faces/options.ts";
 import { refuseExisting } from "../../files/durable-file.ts";
 import { findDataFolder } from "../../client/find-socket.ts";
 import { signersInCertificate, verifyCertificate } from "../../agent/proofs/certificate.ts";
@@ -14,7 +13,6 @@ import { usageFailure } from "../failure.ts";
 import { noValue } from "../map.ts";
 import { newCommand, single, wholeNumber, withConnection } from "../options.ts";
 import { reachOf } from "../places.ts";
-import { type Reach } from "../../client/diagnosis/agent-place.ts";
 import { count } from "../../platform/numbers.ts";
 import {
   membersFileNear,
@@ -67,7 +65,8 @@ function getCommand(context: CommandContext): Command {
     if (out !== undefined && options.force !== true) refuseExisting(out);
     const decision = requestId ?? index ?? (await versionOf(key ?? "", options, context));
     const call = { timeoutMs: options.timeout, signal: context.interrupts };
-    const bytes = await certificateFrom(reachOf(options), decision, call);
+    await using host = await connectThrough(reachOf(options), call);
+    const bytes = await host.group(groupDefault, { mechanism: "pbft" }).certificateOf(decision, call);
     const verdict = verifiedCertificate(bytes, options);
     if (!saveFile(bytes, options, context)) return;
     context.result({ file: out, text: commandText(verdict), ...verdict }, [
@@ -83,12 +82,6 @@ async function versionOf(key: string, options: GetOptions, context: CommandConte
   const found = await connection.log.state.map.get(key, connection.call);
   if (found !== undefined) return found.version;
   throw noValue(key, "To prove that a key was deleted, give the index of the deletion: --index.");
-}
-
-/** `decision`: a request id or a log index. */
-async function certificateFrom(reach: Reach, decision: string | number, call: Call): Promise<Uint8Array> {
-  await using host = await connectThrough(reach, call);
-  return await host.group(groupDefault, { mechanism: "pbft" }).certificateOf(decision, call);
 }
 
 /** The agent may lie, so we verify its certificate: with the members' keys that are here, or else with those in the certificate. */

@@ -113,7 +113,7 @@ class SeedSearch {
   }
 
   #pace(): string {
-    const { simulatedSeconds } = this.#tally;
+    const simulatedSeconds = this.#tally.counts?.simulatedSeconds ?? 0;
     const perSecond = Math.round((simulatedSeconds * 1000) / this.#elapsedMs);
     return `${count(Math.round(simulatedSeconds))} simulated seconds in ${duration(this.#elapsedMs)} (${count(perSecond)} a second)`;
   }
@@ -166,10 +166,6 @@ class Tally {
   /** Sums over all runs; undefined before the first. */
   get counts(): SeedResult["counts"] | undefined {
     return this.seeds === 0 ? undefined : (this.#counts as unknown as SeedResult["counts"]);
-  }
-
-  get simulatedSeconds(): number {
-    return this.counts?.simulatedSeconds ?? 0;
   }
 
   /** Combines the hashes of all runs, independent of their order. */

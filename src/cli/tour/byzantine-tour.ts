@@ -4,7 +4,6 @@
  * and the certificate of a decision.
  */
 import { readFileSync } from "node:fs";
-import { performance } from "node:perf_hooks";
 import { setTimeout } from "node:timers/promises";
 
 import { assert, present } from "../../core/assert.ts";

@@ -2,7 +2,6 @@
  * The default tour, with real processes: it sends decisions through a follower, kills the leader half-way with SIGKILL, and checks that every
  * agent has each decision exactly once and in order. A claim that does not hold ends the tour with an error.
  */
-import { performance } from "node:perf_hooks";
 
 import { present } from "../../core/assert.ts";
 import type { AgentProcess } from "../cluster/agent-process.ts";

@@ -1,5 +1,4 @@
 /** What the crash tour and the Byzantine tour share: they send decisions from a file, cause a failure half-way, and read every agent's log. */
-import { performance } from "node:perf_hooks";
 import { createHash } from "node:crypto";
 
 import { assert, present } from "../../core/assert.ts";
