@@ -11,10 +11,7 @@ import { dataFolders } from "../places.ts";
 import { membersFor, invalidProof, withMembers, type MembersOptions } from "./members-file.ts";
 
 /** An evidence file of an agent, not verified yet. */
-type EvidenceFile = { readonly file: string } & (EvidenceSummary | Unreadable);
-interface Unreadable {
-  readonly why: string;
-}
+type EvidenceFile = { readonly file: string } & (EvidenceSummary | { readonly why: string });
 
 export function evidenceCommand(context: CommandContext): Command {
   const command = newCommand("evidence", "list members that are proven to have lied (pbft)", [
@@ -72,7 +69,7 @@ function verifyCommand(context: CommandContext): Command {
     "quorate evidence verify main-agent_1.json --members cluster.json",
   ]).argument("<file>", "a file listed by `quorate evidence`");
   return context.act(withMembers(command), async (file: string, options: MembersOptions) => {
-    const verdict = verifyEvidence(readFileSync(file), { members: membersFor(options) });
+    const verdict = verifyEvidence(readFileSync(file), { members: membersFor(options.members) });
     if (verdict.kind === "invalid") throw invalidProof(file, verdict.why, "Don't blame any member for it.");
     const { paint } = context.printers.out;
     const [what = "", ...said] = accusationLines(verdict);

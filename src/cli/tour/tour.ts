@@ -15,7 +15,7 @@ import { type ExitCode, exitCodes, refusal } from "../failure.ts";
 import { untilInterrupted } from "../interrupts.ts";
 import { firstPortOption, newCommand, upFolderOption, withCommands, withMechanism } from "../options.ts";
 import { packageRoot } from "../package-root.ts";
-import { upFolder } from "../places.ts";
+import { dataHint, upFolder } from "../places.ts";
 import { counted } from "../../platform/numbers.ts";
 import { reportedFailure } from "../agents/await-leader.ts";
 import { nextCommands } from "../agents/up.ts";
@@ -65,8 +65,9 @@ function crashCommand(context: CommandContext): Command {
       throw refusal("DATA_EXISTS", what, "Use a separate folder: quorate tour --data tour.");
     }
     const { mechanism, port: firstPort, file } = options;
-    const ending = `The data stays in ${folder}; quorate up continues from it.`;
-    return guide(context, file, { folder, firstPort, choice: { mechanism } }, crashTour, ending);
+    const up = `quorate up${options.data === undefined ? "" : dataHint(folder)}`;
+    const ending = `The data stays in ${folder}; ${up} continues from it.`;
+    return runTour(context, file, { folder, firstPort, choice: { mechanism } }, crashTour, ending);
   });
 }
 
@@ -94,7 +95,7 @@ function byzantineCommand(context: CommandContext): Command {
     process.stdout.on("error", () => {});
     let hasFailed = false;
     try {
-      return await guide(context, file, cluster, byzantineTour, ending);
+      return await runTour(context, file, cluster, byzantineTour, ending);
     } catch (error) {
       // Keep the agents' data and logs, if there are any, for a bug report.
       hasFailed = !context.interrupts.aborted && existsSync(cluster.folder);
@@ -123,7 +124,7 @@ async function readForTour(path: string, signal: AbortSignal): Promise<FileDecis
 }
 
 /** Starts the agents and runs the tour. On a terminal they then keep running until Ctrl-C. `ending`: says what becomes of their data. */
-async function guide(
+async function runTour(
   context: CommandContext,
   file: string | undefined,
   cluster: Omit<ClusterOptions, "agents" | "needed">,
