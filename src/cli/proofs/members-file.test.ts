@@ -2,9 +2,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 
-import { membersFileNear } from "./members-file.ts";
+import { membersFileNear, membersFor } from "./members-file.ts";
 
 test("a data folder without a cluster.json, like one of Agent.init, is passed over", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-members-"));
@@ -15,4 +15,10 @@ test("a data folder without a cluster.json, like one of Agent.init, is passed ov
   }
   expect(membersFileNear(join(folder, "a"))).toBeUndefined();
   expect(membersFileNear(folder)).toBe(join(folder, "b", "cluster.json"));
+
+  // Scripts rely on this code.
+  vi.stubEnv("QUORATE_DATA", join(folder, "a"));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const failure = expect.objectContaining({ code: "ENOENT", exitCode: 1 }) as unknown;
+  expect(() => membersFor(undefined)).toThrow(expect.objectContaining({ failure }));
 });

@@ -29,12 +29,13 @@ export function readAsUtf8(path: string): Buffer {
 
 /** The named file, or that of the nearest agent. Throws if there is none, or if it has no keys. */
 export function membersFor(named: string | undefined): Uint8Array {
-  const path = named ?? membersFileNear(findDataFolder());
+  const folder = named === undefined ? findDataFolder() : undefined;
+  const path = named ?? membersFileNear(folder);
   if (path === undefined) {
-    throw usageFailure(
-      "The members are unknown: no agent here has a cluster.json.",
-      "Name their cluster.json with --members. Get it from a source that you trust.",
-    );
+    const hint = "Name their cluster.json with --members. Get it from a source that you trust.";
+    throw folder !== undefined && dataFoldersIn(folder).length > 0
+      ? refusal("ENOENT", "The members are unknown: no agent here has a cluster.json.", hint)
+      : usageFailure("The members are unknown: there is no agent's data here.", hint);
   }
   const bytes = readAsUtf8(path);
   try {
