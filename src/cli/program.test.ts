@@ -1,10 +1,9 @@
 /** Goal: commands cope with unusual surroundings. Method: they run in this process, and need no agent. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 
+import { temporaryFolder } from "../../test/support/runtime.ts";
 import { run } from "./program.ts";
 
 async function outputOf(...argv: readonly string[]): Promise<string> {
@@ -15,7 +14,7 @@ async function outputOf(...argv: readonly string[]): Promise<string> {
 }
 
 test("without a home folder, doctor prints its findings, and setup says what is missing", async () => {
-  const folder = mkdtempSync(join(os.tmpdir(), "quorate-homeless-"));
+  const folder = temporaryFolder();
   const home = vi.spyOn(os, "homedir").mockImplementation(() => {
     throw Object.assign(new Error("uv_os_homedir returned ENOENT"), { syscall: "uv_os_homedir" });
   });
@@ -25,7 +24,6 @@ test("without a home folder, doctor prints its findings, and setup says what is 
     cwd.mockRestore();
     home.mockRestore();
     syncBuiltinESMExports();
-    rmSync(folder, { recursive: true });
   });
   expect(await outputOf("doctor")).toContain("there is no .quorate folder here or above");
   expect(await outputOf("setup", "codex")).toContain("This user has no home folder.");

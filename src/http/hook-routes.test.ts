@@ -1,17 +1,15 @@
 /** Goal: hooks tell a session only what concerns it. Method: the hooks' own class, on an agent in this process. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
+import { temporaryFolder } from "../../test/support/runtime.ts";
 import { Hooks } from "../coding/hooks.ts";
 import { clientIds } from "../state/access.ts";
 import { Callers } from "./callers.ts";
 import { agentByHttp } from "./test-agent-by-http.ts";
 
 test("a new session gets the name of one that was killed, but not its notes", async () => {
-  const [agent, cwd] = [await agentByHttp(), mkdtempSync(join(tmpdir(), "quorate-hooks-"))];
-  onTestFinished(async () => agent.close().then(() => rmSync(cwd, { recursive: true })));
+  const [agent, cwd] = [await agentByHttp(), temporaryFolder()];
+  onTestFinished(async () => agent.close());
   const [hooks, callers] = [new Hooks(), new Callers(agent.runtime)];
   const areasAs = (name: string) => {
     const { log, areas } = callers.group("main", clientIds.agent, name);

@@ -1,14 +1,13 @@
 /** Goal: the members' keys are looked for only in files that exist. Method: data folders in a temporary folder. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 
+import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { membersFileNear, membersFor } from "./members-file.ts";
 
 test("a data folder without a cluster.json, like one of Agent.init, is passed over", () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-members-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   for (const file of ["a/identity.json", "b/cluster.json"]) {
     mkdirSync(join(folder, file, ".."));
     writeFileSync(join(folder, file), "");
