@@ -193,7 +193,7 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
     [...addresses].map(async ([id, address]) => {
       const place = remotePlace(id, address, credentials);
       const view = await queryAgent(place, answerMsMax, allGroups);
-      // We ask once more: a member hangs up on us if this process stands still before its hello.
+      // We ask once more, because one late answer must not make a member pass for lost or damaged.
       return view.groups.size > 0 ? view : queryAgent(place, answerMsMax, allGroups);
     }),
   );

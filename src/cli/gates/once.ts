@@ -46,10 +46,7 @@ const silentMs = 1000;
 /** `EX_TEMPFAIL` of sysexits.h: nothing was done, so the action may run again. */
 const nothingDoneExitCode = 75;
 
-const approverOption = [
-  "--approver <name>",
-  "who must approve it first (`quorate gates approve`); may be repeated",
-] as const;
+const approverHelp = "who must approve it first (`quorate gates approve`); may be repeated";
 
 const details = `
 The command's output is stored, and printed again for later callers. It gets QUORATE_GATE and QUORATE_TOKEN.
@@ -69,7 +66,7 @@ export function onceCommand(context: CommandContext): Command {
     .argument("<command...>", "what to run; the same name with other arguments is refused")
     .option("--wait <time>", "how long to wait for another run, or for approvals (default: no limit)", timeMs)
     .addOption(timeOption("--ttl <time>", "in doubt if this process is silent for this long", "10s"))
-    .addOption(repeatedOption(...approverOption))
+    .addOption(repeatedOption("--approver <name>", approverHelp))
     .option(
       "--ask",
       `if a rule or --approver wants approvals, ask for them and end with ${nothingDoneExitCode}, instead of waiting`,
