@@ -33,6 +33,8 @@ module member {
     isActive: bool,
     plan: Plan,
     accepted: int -> Choice,
+    // The accepted batches of all views: a later view may decide one that was replaced.
+    batches: Set[Proposal],
     prepared: int -> Choice,
     decided: int -> Batch,
     log: State,
@@ -58,8 +60,8 @@ module member {
   pure val nobody: Id -> Change = Map()
 
   pure def newcomer(id: Id): Member = {
-    id: id, view: 1, isActive: true, plan: { from: 0, batches: [] }, accepted: Map(), prepared: Map(), decided: Map(),
-    log: [], stable: 0, prepares: Map(), commits: Map(), checkpoints: Map(), changes: nobody, saying: Set(),
+    id: id, view: 1, isActive: true, plan: { from: 0, batches: [] }, accepted: Map(), batches: Set(), prepared: Map(),
+    decided: Map(), log: [], stable: 0, prepares: Map(), commits: Map(), checkpoints: Map(), changes: nobody, saying: Set(),
   }
 
   pure def larger(a: int, b: int): int = if (a > b) a else b
@@ -102,8 +104,7 @@ module member {
     }
   }
 
-  pure def hasBatch(m: Member, number: int, batch: Batch): bool =
-    Set(m.accepted, m.prepared).exists(known => number.in(known.keys()) and known.get(number).batch == batch)
+  pure def hasBatch(m: Member, number: int, batch: Batch): bool = { number: number, batch: batch }.in(m.batches)
 
   /// Decided by the commits of a quorum, in any view.
   pure def decide(m: Member, number: int): Member = {
@@ -141,9 +142,9 @@ module member {
   /// Votes for a batch. There is no second vote for that number in this view.
   pure def accept(m: Member, number: int, batch: Batch): Member = {
     val choice = { view: m.view, batch: batch }
-    val after = { ...m, accepted: m.accepted.put(number, choice) }
-    if (isPrimary(m)) after else
-      { ...after, prepares: m.prepares.note(number, m.id, choice) }.say(m.view, Prepare({ number: number, batch: batch }))
+    val proposal = { number: number, batch: batch }
+    val after = { ...m, accepted: m.accepted.put(number, choice), batches: m.batches.union(Set(proposal)) }
+    if (isPrimary(m)) after else { ...after, prepares: m.prepares.note(number, m.id, choice) }.say(m.view, Prepare(proposal))
   }
 
   pure def endOf(plan: Plan): int = plan.from + plan.batches.length()
