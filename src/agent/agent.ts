@@ -360,7 +360,13 @@ export class AgentRuntime {
       ...(credentials !== undefined && { keysEndAtMs: credentials.endsAtMs }),
       ...(status === undefined ? {} : { status }),
       wireVersionMax: this.#checked.wireVersionMax,
-      links: this.links.map(({ id, up, version }) => ({ id, up, ...(version !== undefined && { version }) })),
+      ...(hub === undefined && keyField(this.#peers.network.key)),
+      links: this.links.map(({ id, up, version }) => ({
+        id,
+        up,
+        ...(version !== undefined && { version }),
+        ...(hub === undefined && keyField(this.#peers.keys.keyOf(id as AgentId))),
+      })),
     };
   }
 
@@ -517,4 +523,8 @@ function withTuning(group: GroupOptions, defaults: GroupTuning): GroupOptions {
     electionPriority: group.electionPriority ?? defaults.electionPriority,
     leaseReads: group.leaseReads ?? defaults.leaseReads,
   };
+}
+
+function keyField(key: Uint8Array | undefined): { readonly key?: string } {
+  return key === undefined ? {} : { key: Buffer.from(key).toString("base64url") };
 }

@@ -6,14 +6,8 @@ import { groupDefault, agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { dialAddress, formatAddress } from "../platform/address.ts";
 import { type AgentPlace, remotePlace } from "../client/diagnosis/agent-place.ts";
-import { aboutMadeAnew } from "../client/diagnosis/group-findings.ts";
-import {
-  type AgentView,
-  answerMsMax,
-  queryAgent,
-  queryAgents,
-  votersMadeAnew,
-} from "../client/diagnosis/query-agents.ts";
+import { type AgentView, answerMsMax, queryAgent, queryAgents } from "../client/diagnosis/query-agents.ts";
+import { aboutMadeAnew, votersMadeAnew } from "../client/diagnosis/new-folders.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";

@@ -6,8 +6,8 @@ import {
   answerMsMax,
   newestOf,
   queryAgents,
-  votersMadeAnew,
 } from "../client/diagnosis/query-agents.ts";
+import { votersMadeAnew } from "../client/diagnosis/new-folders.ts";
 import { groupDefault } from "../core/ids.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import { type GroupStatus, takesPart } from "../net/gateway.ts";

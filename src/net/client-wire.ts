@@ -133,6 +133,8 @@ export interface StatusReport {
   readonly keysEndAtMs?: number;
   /** Groups that an error has ended. Absent if there are none, or if the report is about one group. */
   readonly failedGroups?: readonly string[];
+  /** Its public key, in base64url. Absent if the report is about one group. */
+  readonly key?: string;
 }
 
 /** The state of an agent's link to one peer. */
@@ -141,6 +143,8 @@ export interface LinkReport {
   readonly up: boolean;
   /** The wire version; absent without a control connection. */
   readonly version?: number;
+  /** The key that the peer must show. Absent if none is known, or if the report is about one group. */
+  readonly key?: string;
 }
 
 export const statusReport: Layout<StatusReport> = {

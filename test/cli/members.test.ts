@@ -223,6 +223,8 @@ describe("quorate members", { timeout: 120_000 }, () => {
     ]);
     const wiped = place.start(["agent", "--data", folder]);
     await running[1]?.shows(/agent_3 has another key than before/);
+    await wiped.shows(/listens/);
+    expect((await place.run(["status", "--agent", one])).stdout).toContain("folder was made anew");
     await wiped.end("SIGKILL");
 
     // Made to join, it is still refused as long as the group has not removed it.

@@ -11,8 +11,8 @@ import {
   notReachedText,
   ownAddress,
   unlessFarAway,
-  votersMadeAnew,
 } from "../../client/diagnosis/query-agents.ts";
+import { votersMadeAnew } from "../../client/diagnosis/new-folders.ts";
 import { ofAnotherCluster } from "../../files/cluster-id.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";

@@ -96,6 +96,57 @@ test("a voter whose folder was made anew does not count, and the network is not 
   expect(issuesIn(memberFindings("main", [empty, ...all]))).toEqual([anew]);
 });
 
+/** `keys`: the agent's own key, and those that it expects of the others. It has no link. */
+function keyed(view: AgentView, keys: Readonly<Record<string, string>>): AgentView {
+  const links = Object.entries(keys).flatMap(([id, key]) => (id === view.id ? [] : [{ id, up: false, key }]));
+  return { ...view, report: { ...view.report!, key: keys[view.id]!, links } };
+}
+
+describe("a founder that was created again", () => {
+  const old = { a: "A", b: "B", c: "C" };
+  const renewed = { ...old, c: "new C" };
+  const empty = leaderless("c", { term: 0, last: 0, committed: 0, applied: 0 });
+  const anew = "c is a voter whose data folder was made anew, so the others refuse it";
+
+  test("is known by its key", () => {
+    const views = [keyed(running("a"), old), keyed(running("b"), old), keyed(empty, renewed)];
+    expect(issuesIn(memberFindings("main", views))).toContain(`problem: ${anew}`);
+    expect(disagreementsIn("main", views)).toEqual([anew]);
+  });
+
+  test.each([
+    ["has never been reached", [keyed(running("a"), { a: "A" }), keyed(empty, renewed)]],
+    ["reports no key", [keyed(running("a"), old), empty]],
+    ["has the expected key", [keyed(running("a"), old), keyed(empty, old)]],
+    [
+      "has that key, and knows no members yet",
+      [keyed(running("a"), old), keyed(leaderless("c", { members: [], committed: 0 }), old)],
+    ],
+    [
+      "replaced the old one while a member was away",
+      [keyed(running("a"), renewed), keyed(leaderless("b"), old), keyed(running("c"), renewed)],
+    ],
+  ])("is not mistaken for one that %s", (_, views) => {
+    expect(disagreementsIn("main", views)).toEqual([]);
+  });
+
+  test("begins a second history together with another, and nobody is told to remove a member", () => {
+    const keys = { ...renewed, b: "new B" };
+    const second = { term: 1, leader: "b", last: 20, committed: 20 };
+    const views = [
+      keyed(leaderless("a"), old),
+      keyed(running("b", { status: { ...second, role: "leader" } }), keys),
+      keyed(running("c", { status: second }), keys),
+    ];
+    const what =
+      "it has two histories: b, c founded it again with new data folders; the earlier history is at a";
+    const findings = memberFindings("main", views);
+    expect(issuesIn(findings)).toEqual([`problem: ${what}`]);
+    expect(findings[0]?.toDo).toMatch(/^Remove nothing.* --local /);
+    expect(disagreementsIn("main", views)).toEqual([what]);
+  });
+});
+
 test("the commands that are advised for another group name it", () => {
   const empty = { members: [], committed: 0 };
   const views = [

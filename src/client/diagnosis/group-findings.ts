@@ -15,9 +15,9 @@ import {
   findLeader,
   linkedAgents,
   ownAddress,
-  votersMadeAnew,
   type KnownLeader,
 } from "./query-agents.ts";
+import { aboutMadeAnew, secondFounding, votersMadeAnew } from "./new-folders.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { type Finding, Findings, names } from "./findings.ts";
 import { checkQuorum, findLostLearners, sizesIn, type Voters } from "./quorum-findings.ts";
@@ -36,12 +36,11 @@ interface MemberStatus {
 /** Names the agents that are not members of the group, and compares the others. A removed agent may not know of its removal. */
 export function memberFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
   const found = new Findings(`group ${group}`);
-  const apart = leadersApart(group, views);
-  if (apart.length > 0) {
-    const parts = apart.map(({ id, status }) => `${id} leads ${status.members.join(", ")}`);
+  const split = twoHistories(group, views);
+  if (split !== undefined) {
     found.problem(
-      `it has two histories, whose members decide without each other: ${parts.join("; ")}`,
-      `Remove nothing, and stop its clients. Save each: quorate backup FILE --group ${group} --agent ADDRESS. Then choose which goes on: docs/operations.md, "Two histories".`,
+      split,
+      `Remove nothing, and stop its clients. Save each: quorate backup FILE --local --group ${group} --agent ADDRESS. Then choose which goes on: docs/operations.md, "Two histories".`,
     );
     // All other findings would take one side for the group, and advise to give up the other.
     return found.list;
@@ -81,15 +80,29 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
   return [...found.list, ...groupFindings(group, newestOf(members, group) === undefined ? views : members)];
 }
 
-/** How running members contradict each other, although none of them has noticed. */
+/** How running members contradict each other, where the status of each looks fine. */
 export function disagreementsIn(group: string, views: readonly AgentView[]): readonly string[] {
+  const split = twoHistories(group, views);
+  if (split !== undefined) return [split];
   const found = new Findings(`group ${group}`);
   const statuses = statusesOf(group, withoutStopped(group, views));
+  for (const view of votersMadeAnew(views, group)) found.problem(...aboutMadeAnew(view, group));
   for (const view of views) findObjections(found, group, view, views);
   compareMechanisms(found, statuses);
   compareMemberships(found, statuses);
   compareDigests(found, statuses);
   return found.list.flatMap(({ level, what }) => (level === "problem" ? [what] : []));
+}
+
+/** Undefined unless the group was founded twice. Then neither side stops by itself. */
+function twoHistories(group: string, views: readonly AgentView[]): string | undefined {
+  const parts = leadersApart(group, views).map(
+    ({ id, status }) => `${id} leads ${status.members.join(", ")}`,
+  );
+  if (parts.length > 0)
+    return `it has two histories, whose members decide without each other: ${parts.join("; ")}`;
+  const founding = secondFounding(views, group);
+  return founding && `it has two histories: ${founding}`;
 }
 
 /** Two leaders whose voters have nobody in common. Empty if there are no such two. */
@@ -124,19 +137,6 @@ function groupsWith(id: string, views: readonly AgentView[]): readonly string[] 
   const entries = views.flatMap(({ groups }) => [...groups]);
   return [
     ...new Set(entries.flatMap(([name, status]) => (takesPart({ ...status, self: id }) ? [name] : []))),
-  ];
-}
-
-/** What is wrong with an agent that has a voter's name and none of its data, and what to do. */
-export function aboutMadeAnew(
-  view: AgentView,
-  group: string = groupDefault,
-): readonly [what: string, toDo: string] {
-  const { id } = view;
-  const option = groupOption(group);
-  return [
-    `${id} is a voter whose data folder was made anew, so the others refuse it`,
-    `If the old ${id} still runs, give this one another name. Otherwise put the old folder back as it last was. If that is lost for good: quorate members remove ${id}${option}, then quorate members add ${id}=${ownAddress(view)}${option}.`,
   ];
 }
 

@@ -280,20 +280,6 @@ export function agentsReaching(id: string, views: readonly AgentView[]): readonl
     .map((view) => view.id);
 }
 
-/**
- * Agents with a voter's name that know nothing of the group. A voter has caught up once, so these have new data folders, whose keys the
- * others refuse. If a member has a link to one, and no other agent has that name, it is the right one and has just opened the group.
- */
-export function votersMadeAnew(views: readonly AgentView[], group: string): readonly AgentView[] {
-  const voters = newestOf(views, group)?.members ?? [];
-  const members = views.filter(({ groups }) => (groups.get(group)?.members.length ?? 0) > 0);
-  const linked = members.flatMap(({ report }) => (report === undefined ? [] : linkedAgents(report)));
-  const isRefused = (id: string): boolean => !linked.includes(id) || members.some((view) => view.id === id);
-  return views.filter(
-    ({ id, groups }) => groups.get(group)?.members.length === 0 && voters.includes(id) && isRefused(id),
-  );
-}
-
 /** Where the agent says that it listens. It may have moved since its cluster file was written. */
 export function ownAddress({ id, address, report }: AgentView): string {
   return report?.agents.find((agent) => agent.id === id)?.address ?? address;

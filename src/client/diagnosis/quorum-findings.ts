@@ -5,14 +5,8 @@ import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../cor
 import type { GroupStatus } from "../../net/gateway.ts";
 import { count, counted } from "../../platform/numbers.ts";
 import type { Findings } from "./findings.ts";
-import {
-  type AgentView,
-  agentsReaching,
-  isRunning,
-  type KnownLeader,
-  mayRunUnseen,
-  votersMadeAnew,
-} from "./query-agents.ts";
+import { type AgentView, agentsReaching, isRunning, type KnownLeader, mayRunUnseen } from "./query-agents.ts";
+import { votersMadeAnew } from "./new-folders.ts";
 
 const theyRun = "They run: see the other findings about them";
 
