@@ -1,13 +1,26 @@
 /** A lease or a task while a command runs under it. After the machine slept, the command waits until the group confirms it. */
+import type { Option } from "commander";
+
+import { badOption } from "../core/arguments.ts";
+import { ttlMsMin } from "../faces/keep-alive.ts";
 import { endsWithin } from "../platform/ends-within.ts";
 import { Suspender } from "./child.ts";
 import type { CommandContext } from "./context.ts";
 import { exitCodes } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
+import { timeMs, timeOption } from "./options.ts";
 
 const confirmMsMax = 5000;
 /** After this time, we say why the command is paused. */
 const silentMs = 2000;
+
+/** `--ttl`. We check its minimum here, because the library would answer in its own terms: `ttlMs`, and bare numbers. */
+export function ttlOption(summary: string, byDefault: string): Option {
+  return timeOption("--ttl <time>", summary, byDefault).argParser((text) => {
+    if (timeMs(text) < ttlMsMin) throw badOption(`--ttl is ${text}.`, `Give at least ${ttlMsMin}ms.`);
+    return timeMs(text);
+  });
+}
 
 /** Resolves to undefined if it was lost for another reason than a sleep, or may have had another holder since. */
 type Regain<Held> = (held: Held, signal: AbortSignal) => Promise<Held | undefined>;

@@ -10,16 +10,8 @@ import { makeOutputBlocking } from "./child-streams.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { interruption, lostFailure, refusal } from "./failure.ts";
-import {
-  type NamedOptions,
-  newCommand,
-  timeMs,
-  timeOption,
-  wholeNumber,
-  withCommands,
-  withName,
-} from "./options.ts";
-import { Hold } from "./hold.ts";
+import { type NamedOptions, newCommand, timeMs, wholeNumber, withCommands, withName } from "./options.ts";
+import { Hold, ttlOption } from "./hold.ts";
 import type { Paint } from "./terminal/colours.ts";
 import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
@@ -44,7 +36,7 @@ export function lockCommand(context: CommandContext): Command {
     .argument("<command...>", "what to run; quorate ends with its exit code")
     .option("--wait <time>", "how long to wait for the lease (default: no limit)", timeMs)
     .option("--no-wait", "fail at once if the lease is taken")
-    .addOption(timeOption("--ttl <time>", "it expires if this process is silent for this long", "10s"))
+    .addOption(ttlOption("it expires if this process is silent for this long", "10s"))
     .option("--places <number>", "how many can hold it at a time", wholeNumber(1, limits.leasePlacesMax), 1)
     .addHelpText(
       "after",

@@ -11,34 +11,38 @@ import { formatAddress, parseAddress } from "../platform/address.ts";
 import { hostedMechanisms } from "../driver/group-options.ts";
 import { usageFailure } from "./failure.ts";
 
-/** The default of `--data`, as the help shows it. */
-export const nearestFolder = "QUORATE_DATA, or the nearest .quorate";
+/** A `--data` whose default is QUORATE_DATA. `orElse` says in the help what holds without that variable. */
+export class DataOption extends Option {
+  constructor(summary: string, orElse: string) {
+    super("--data <folder>", `${summary} (default: QUORATE_DATA, or ${orElse})`);
+  }
+}
+
+/** A `--data` that falls back to the agents of the current folder, or of one above it. */
+export class NearestOption extends DataOption {
+  constructor(
+    summary = "folder of `quorate up`, or one agent's data folder",
+    orElse = "the nearest .quorate",
+  ) {
+    super(summary, orElse);
+  }
+}
 
 /** Whether the command will use the nearest agents, because it has that default and got neither `--data` nor `--agent`. */
 export function usesNearest(command: Command): boolean {
   const { data, agent = [] } = command.opts<{ readonly data?: string; readonly agent?: readonly string[] }>();
-  const isDefault = command.options.some(
-    ({ long, description }) => long === "--data" && description.includes(nearestFolder),
-  );
+  const isDefault = command.options.some((option) => option instanceof NearestOption);
   return isDefault && data === undefined && agent.length === 0;
 }
 
 /** For commands that create a cluster or continue with one; `upFolder` reads it. */
 export function upFolderOption(orElse = ""): Option {
-  return new Option(
-    "--data <folder>",
-    `folder for the agents' data, created if missing${orElse} (default: ${nearestFolder}, or a new one here)`,
-  ).argParser(fileName);
+  const summary = `folder for the agents' data, created if missing${orElse}`;
+  return new NearestOption(summary, "the nearest .quorate, or a new one here").argParser(fileName);
 }
 
 export const firstPortOption: readonly [flags: string, description: string, parse: (text: string) => number] =
   ["--port <number>", "use this port and the next ones (default: free ports)", wholeNumber(1, 65_528)];
-
-/** For commands that read data folders on a disk. */
-export const dataOption: readonly [flags: string, description: string] = [
-  "--data <folder>",
-  `folder of \`quorate up\`, or one agent's data folder (default: ${nearestFolder})`,
-];
 
 export function withMechanism(command: Command): Command {
   return command.addOption(
@@ -123,10 +127,7 @@ export function unknownSubcommand(parent: Command, word: string): Error {
 /** Adds the options that say which agents to talk to, and for how long. */
 export function withConnection(command: Command, timeoutDefault = "5s"): Command {
   return command
-    .option(
-      "--data <folder>",
-      `folder of \`quorate up\`, one agent's data folder, or a database's URL (default: ${nearestFolder})`,
-    )
+    .addOption(new NearestOption("folder of `quorate up`, one agent's data folder, or a database's URL"))
     .addOption(
       repeatedOption(
         "--agent <host:port>",

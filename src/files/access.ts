@@ -86,6 +86,7 @@ const hints: Readonly<Record<string, string>> = {
   "listen EIO": noSockets,
   "listen EPERM": `${noSockets} A sandbox may forbid sockets, too.`,
   "chmod EINVAL": noSockets,
+  "stat ENOENT": "Check the path.",
   ELOOP: "A link on that path leads back to itself: correct it.",
   ENAMETOOLONG: "Choose a shorter name.",
   EFBIG: "Raise the limit on the size of files (ulimit -f).",

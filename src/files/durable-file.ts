@@ -26,6 +26,8 @@ export function writeFileDurably(path: string, text: string, mode: number, tempo
 
 /** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */
 export function fileBehind(path: string): string {
+  // If its folder is missing, the error must name that, and not a temporary file in it.
+  statSync(dirname(resolve(path)));
   if (!existsSync(path)) return resolve(path);
   if (statSync(path).isFile()) return realpathSync(path);
   throw notDone("DATA_EXISTS", `${path} is not a regular file, so it can't be replaced.`, "Name a file.");

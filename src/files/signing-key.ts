@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { badOption } from "../core/arguments.ts";
 import { signerOf, type Signer } from "../platform/cryptography.ts";
-import { renameNew, syncFolder, writeSynced } from "./durable-file.ts";
+import { fileBehind, renameNew, syncFolder, writeSynced } from "./durable-file.ts";
 
 /** Throws `BAD_OPTION`. */
 export function readSigningKey(path: string): Signer {
@@ -26,7 +26,7 @@ export function readSigningKey(path: string): Signer {
 /** Fails if the file exists. The key gets its name once it is complete: the next attempt would take an empty file for a damaged key. */
 export function createSigningKey(path: string): void {
   const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-  const temporary = `${path}.part-${randomBytes(4).toString("hex")}`;
+  const temporary = `${fileBehind(path)}.part-${randomBytes(4).toString("hex")}`;
   try {
     writeSynced(temporary, pem.toString(), 0o600);
     renameNew(temporary, path);

@@ -199,6 +199,12 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     expect(readlinkSync("link")).toBe("b");
     execFileSync("mkfifo", ["pipe"]);
     expectRefused(await place.run(["backup", "pipe", "--force"]), 1, "not a regular file");
+    // If the folder is missing, the error names it, and no temporary file.
+    for (const command of [["backup"], ["attest", "key"], ["attest", "keys", "--out"]])
+      expect(await place.run([...command, "missing/file"])).toMatchObject({
+        code: 1,
+        stderr: /no such file.*missing[' ]/i,
+      });
     expect(await place.run(["put", "k", "2"])).toMatchObject({ code: 0 });
     const pay = ["once", "refund:17", "--", "node", "-e", "require('fs').appendFileSync('paid', 'x')"];
     expect(await place.run(pay)).toMatchObject({ code: 0 });

@@ -367,7 +367,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     for (const [options, says] of [
       [[], /Missing required argument 'command'/],
       [["--places", "0", "--", "true"], /from 1 to 256/],
-      [["--ttl", "1ms", "--", "true"], /ttlMs is 1\./],
+      [["--ttl", "1ms", "--", "true"], /--ttl is 1ms\..*\n.*at least 100ms/],
       [["--wait", "soon", "--", "true"], /like 500ms, 10s, 5m or 1.5h/],
     ] as const)
       expect(await place.run(["lock", "deploy", ...options])).toMatchObject({ code: 2, stderr: says });

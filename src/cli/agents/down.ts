@@ -9,7 +9,7 @@ import { agentFoldersIn, isAgentFolder } from "../cluster/cluster-folder.ts";
 import { removeLeftovers } from "../cluster/leftovers.ts";
 import type { CommandContext } from "../context.ts";
 import { interruption, refusal } from "../failure.ts";
-import { nearestFolder, newCommand } from "../options.ts";
+import { NearestOption, newCommand } from "../options.ts";
 import { clusterFolder } from "../places.ts";
 import { withProgress } from "../terminal/progress.ts";
 
@@ -28,7 +28,7 @@ export function downCommand(context: CommandContext): Command {
     "quorate down agent_3",
   ])
     .argument("[agent...]", "only these (default: all)")
-    .option("--data <folder>", `folder of \`quorate up\` (default: ${nearestFolder})`);
+    .addOption(new NearestOption("folder of `quorate up`"));
   return context.act(command, async (ids: readonly string[], { data }: { readonly data?: string }) => {
     const folder = clusterFolder(data);
     const dataFolders = ids.length === 0 ? agentFoldersIn(folder) : ids.map((id) => folderOf(id, folder));

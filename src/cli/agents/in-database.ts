@@ -3,6 +3,7 @@ import type { Command } from "commander";
 
 import { isDatabaseUrl } from "../../database/url.ts";
 import { interruption, usageFailure } from "../failure.ts";
+import { DataOption } from "../options.ts";
 
 /** These open the database themselves. */
 const hosting = new Set(["up", "agent", "restore", "recover"]);
@@ -13,9 +14,8 @@ export async function findInDatabase(
   options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string; timeout?: number },
   interrupts: AbortSignal,
 ): Promise<void> {
-  // The variable counts only if the help names it as the default of --data.
-  const about = command.options.find(({ long }) => long === "--data")?.description ?? "";
-  const url = options.data ?? (about.includes("QUORATE_DATA") ? process.env["QUORATE_DATA"] : undefined);
+  const hasDefault = command.options.some((option) => option instanceof DataOption);
+  const url = options.data ?? (hasDefault ? process.env["QUORATE_DATA"] : undefined);
   if (!isDatabaseUrl(url)) return;
   if (hosting.has(command.name())) return void (options.database = url);
   if (options.agent === undefined || (command.parent?.name() === "members" && command.name() !== "list"))

@@ -13,7 +13,7 @@ import { agentNodeFlags } from "../cluster/agent-process.ts";
 import { readAgentFolder } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal, usageFailure } from "../failure.ts";
-import { dataOption, newCommand } from "../options.ts";
+import { NearestOption, newCommand } from "../options.ts";
 import { mainFile } from "../package-root.ts";
 import { dataFolders } from "../places.ts";
 
@@ -52,7 +52,7 @@ export function serviceCommand(context: CommandContext): Command {
     "quorate service --data .quorate/agent_1 -- --election-priority 80",
   ])
     .argument("[options...]", "after --: options for `quorate agent`")
-    .option(...dataOption)
+    .addOption(new NearestOption())
     .option("--write", "write the file where it belongs, which root may do")
     .option("--force", "with --write: replace an existing file");
   return context.act(command, async (given: readonly string[], { data, write, force }: ServiceOptions) => {

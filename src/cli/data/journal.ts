@@ -23,7 +23,7 @@ import { type AgentFolder, agentFoldersIn, isAgentFolder, readAgents } from "../
 import type { CommandContext } from "../context.ts";
 import { type Failure, failureFrom, isDataLoss, refusal, exitCodes, usageFailure } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
-import { newCommand, dataOption } from "../options.ts";
+import { newCommand, NearestOption } from "../options.ts";
 import { upFolder } from "../places.ts";
 import { type Tell, withProgress } from "../terminal/progress.ts";
 import { byteSize, count, counted } from "../../platform/numbers.ts";
@@ -64,7 +64,7 @@ function checkCommand(context: CommandContext): Command {
   const command = newCommand("check", "read every block of the journals and report damage; changes nothing", [
     "quorate journal check",
     "quorate journal check --data .quorate/agent_1",
-  ]).option(...dataOption);
+  ]).addOption(new NearestOption());
   return context.act(command, async ({ data }: { readonly data?: string }) => {
     if (data !== undefined && !existsSync(data))
       throw usageFailure(`There is no such folder: ${data}`, "Check the path.");

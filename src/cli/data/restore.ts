@@ -22,7 +22,14 @@ import { localAgents } from "../cluster/free-ports.ts";
 import { agentsDefault } from "../cluster/running-cluster.ts";
 import type { CommandContext } from "../context.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
-import { groupChoice, newCommand, wholeNumber, withGroupChoice, firstPortOption } from "../options.ts";
+import {
+  DataOption,
+  groupChoice,
+  newCommand,
+  wholeNumber,
+  withGroupChoice,
+  firstPortOption,
+} from "../options.ts";
 import type { GroupChoice } from "../../files/cluster-file.ts";
 import { dataHint, upFolder } from "../places.ts";
 import { backupFollower, withProgress } from "../terminal/progress.ts";
@@ -48,10 +55,7 @@ export function restoreCommand(context: CommandContext): Command {
     "quorate up --data restored",
   ])
     .argument("<file>", "a backup that `quorate backup` wrote")
-    .option(
-      "--data <folder>",
-      "folder to create (default: QUORATE_DATA, or .quorate if there is none here or above)",
-    )
+    .addOption(new DataOption("folder to create", ".quorate if there is none here or above"))
     .option(
       "--agents <number>",
       `how many agents; 1 to ${limits.votersMax}`,

@@ -21,7 +21,8 @@ import { CommandFailure, interruption, refusal, exitCodes, showFailure } from ".
 import { missingAt } from "../../state/gate-rows.ts";
 import { fitsGate } from "../../state/gate-rules.ts";
 import { untilInterrupted } from "../interrupts.ts";
-import { type NamedOptions, newCommand, repeatedOption, timeMs, timeOption, withName } from "../options.ts";
+import { ttlOption } from "../hold.ts";
+import { type NamedOptions, newCommand, repeatedOption, timeMs, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
 interface OnceOptions extends NamedOptions {
@@ -65,7 +66,7 @@ export function onceCommand(context: CommandContext): Command {
     .argument("<name>", "name of the action; it runs once per name")
     .argument("<command...>", "what to run; the same name with other arguments is refused")
     .option("--wait <time>", "how long to wait for another run, or for approvals (default: no limit)", timeMs)
-    .addOption(timeOption("--ttl <time>", "in doubt if this process is silent for this long", "10s"))
+    .addOption(ttlOption("in doubt if this process is silent for this long", "10s"))
     .addOption(repeatedOption("--approver <name>", approverHelp))
     .option(
       "--ask",

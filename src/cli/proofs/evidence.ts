@@ -6,7 +6,7 @@ import { shellQuoted } from "../../core/shell-quoted.ts";
 import { type EvidenceSummary, readEvidence, verifyEvidence } from "../../agent/proofs/evidence.ts";
 import { evidenceFilesIn } from "../../files/evidence-folder.ts";
 import type { CommandContext } from "../context.ts";
-import { withCommands, newCommand, dataOption } from "../options.ts";
+import { withCommands, newCommand, NearestOption } from "../options.ts";
 import { dataFolders } from "../places.ts";
 import { membersFor, invalidProof, withMembers, type MembersOptions } from "./members-file.ts";
 
@@ -24,7 +24,7 @@ export function evidenceCommand(context: CommandContext): Command {
 function listCommand(context: CommandContext): Command {
   const command = newCommand("list", "list the evidence that the agents here have found (the default)", [
     "quorate evidence list --json",
-  ]).option(...dataOption);
+  ]).addOption(new NearestOption());
   return context.act(command, async ({ data }: { readonly data?: string }) => {
     const evidence = dataFolders(data).flatMap(evidenceIn);
     const lines = evidence.flatMap((one) => [

@@ -8,7 +8,7 @@ import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
-import { Hold } from "../hold.ts";
+import { Hold, ttlOption } from "../hold.ts";
 import { type NamedOptions, newCommand, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
@@ -43,9 +43,7 @@ export function queueWorkCommand(context: CommandContext): Command {
     .argument("<command...>", "what to run; exit code 0 acknowledges the task")
     .option("--once", "do one task; ends with the command's exit code, or with 1 if there is no task")
     .addOption(timeOption("--wait <time>", "with --once: how long to wait for a task", "1ms", "not at all"))
-    .addOption(
-      timeOption("--ttl <time>", "others get the task if this process is silent for this long", "30s"),
-    )
+    .addOption(ttlOption("others get the task if this process is silent for this long", "30s"))
     .addHelpText("after", details);
   return useGroup(
     context,

@@ -34,7 +34,7 @@ export class BackupWriter {
   /** Throws `DENIED`, `DISK_FULL`, `DATA_EXISTS`, and `DATA_CORRUPT` if the snapshot's description is invalid. */
   constructor(path: string, snapshot: FiledSnapshot) {
     if (!isAcceptable(snapshot)) throw damagedOnTheWay("Its description");
-    this.#path = fileBehind(path);
+    this.#path = this.#attempt(() => fileBehind(path), path);
     this.temporary = `${this.#path}.part-${randomBytes(4).toString("hex")}`;
     this.#snapshot = snapshot;
     this.#format = new PieceFormat(snapshot, checksum);
@@ -97,11 +97,11 @@ export class BackupWriter {
     this.#attempt(() => writeFileSync(this.#file, bytes));
   }
 
-  #attempt<T>(action: () => T): T {
+  #attempt<T>(action: () => T, path = this.#path): T {
     try {
       return action();
     } catch (error) {
-      throw unusable(this.#path, error);
+      throw unusable(path, error);
     }
   }
 }
