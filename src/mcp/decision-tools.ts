@@ -136,7 +136,7 @@ export const gateTools: readonly Tool[] = [
           ? `${name} ${settled}, so it may run again. Don't run it. Ask the user to check.`
           : `${name} is in doubt, and nobody runs it again. Ask the user to check.`;
       if (unconfirmed.has(failure))
-        return `Quorate has not confirmed that, so ${name} may be in doubt. Tell the user that nothing was done.`;
+        return `Quorate has not confirmed that, so ${name} may be in doubt, or settled by hand. Tell the user that nothing was done.`;
       return outcome === "done" ? `${name} is recorded as done.` : `${name} may be tried again.`;
     },
   }),

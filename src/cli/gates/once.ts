@@ -298,8 +298,8 @@ function afterNothingDone(
 ): readonly [became: string, hint: string] {
   if (!unconfirmed.has(error)) return ["Nothing was done: it may run again.", ""];
   return [
-    "Nothing was done, but no agent has confirmed that, so the gate may be in doubt.",
-    `If it is, run: quorate gates resolve ${shellQuoted(name)} ${token} --not-run`,
+    "Nothing was done, but no agent has confirmed that, so the gate may be in doubt, or settled by hand.",
+    `See quorate gates. If it is in doubt, run: quorate gates resolve ${shellQuoted(name)} ${token} --not-run`,
   ];
 }
 

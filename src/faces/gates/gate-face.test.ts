@@ -7,7 +7,7 @@ import { assert } from "../../core/assert.ts";
 import { entrySequence, entrySession } from "../../core/entry.ts";
 import { notDone, QuorateError } from "../../core/errors.ts";
 import { gateFace, type GateFace } from "./gate-face.ts";
-import { NothingDone } from "./gate-hold.ts";
+import { NothingDone, unconfirmed } from "./gate-hold.ts";
 import { gateParts, TableMachine } from "../../state/index.ts";
 import { type Participant, SmallWorld } from "../test-world.ts";
 
@@ -465,6 +465,26 @@ it("NothingDone frees the gate after an outage of any length", async () => {
   await small.pass(100);
   expect(await during(100, ann.gates.get("refund"))).toBeUndefined();
 });
+
+it.each([false, true])(
+  "NothingDone is confirmed only if nobody has settled the run: %s",
+  async (isSettled) => {
+    const { join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const error = new NothingDone();
+    const failing = ann.gates.once("refund", 1, async (_, { token }) => {
+      ann.isStopped = true;
+      await new Promise<void>((resolve) => bob.clock.after(12_000, resolve));
+      if (isSettled) await bob.gates.resolve("refund", token, { ran: "by hand" });
+      ann.isStopped = false;
+      await new Promise<void>((resolve) => bob.clock.after(100, resolve));
+      throw error;
+    });
+    await expect(during(13_000, failing)).rejects.toBe(error);
+    expect((await during(100, bob.gates.get("refund")))?.kind).toBe(isSettled ? "ran" : undefined);
+    expect(unconfirmed.has(error)).toBe(isSettled);
+  },
+);
 
 it("a client that closes just as it is let through a gate runs the action or withdraws", async () => {
   for (let ticks = 0; ticks < 10; ticks += 1) {

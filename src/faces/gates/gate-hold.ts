@@ -14,7 +14,7 @@ export class NothingDone extends Error {
   override readonly name = "NothingDone";
 }
 
-/** The errors whose report the group has not confirmed. Their gates go into doubt, unless the report still arrives. */
+/** The errors whose report the group has not confirmed. It may not have arrived, or a person has settled the run before. */
 export const unconfirmed: WeakSet<Error> = new WeakSet();
 
 interface Ran<R> {
@@ -80,7 +80,8 @@ export class GateHold {
     } catch (error) {
       this.#keepAlive.end("is given up: its action failed");
       if (error instanceof NothingDone) {
-        await this.#report("withdraw", {}, undoingCall).catch(() => unconfirmed.add(error));
+        const isWithdrawn = await this.#report("withdraw", {}, undoingCall).catch(() => false);
+        if (!isWithdrawn) unconfirmed.add(error);
         throw error;
       }
       await this.#reportDoubt(error);
