@@ -39,6 +39,9 @@ describe("proofs", { timeout: 120_000 }, () => {
     expect(got.stdout).toMatch(/^model\.cert:\nmain decided: model = v42\n {2}signed by agent_\d, /);
     const printed = await place.run(["cert", "get", "--request-id", "order-17"]);
     writeFileSync("order.cert", printed.stdout);
+    const { agents } = JSON.parse(readFileSync(members, "utf8")) as { agents: { address: string }[] };
+    const afar = await place.run(["cert", "get", "model", "--agent", agents[0]!.address]);
+    expect(afar).toMatchObject({ code: 0, stderr: /only with keys that the agent sent/ });
 
     expect(await refusalOf(place, "cert", "get", "model", "--out", "model.cert")).toContain("--force");
     // A proposal in the shape of the command `put k v` must not read as that write.

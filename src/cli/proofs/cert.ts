@@ -67,7 +67,7 @@ function getCommand(context: CommandContext): Command {
     const call = { timeoutMs: options.timeout, signal: context.interrupts };
     await using host = await connectThrough(reachOf(options), call);
     const bytes = await host.group(groupDefault, { mechanism: "pbft" }).certificateOf(decision, call);
-    const verdict = verifiedCertificate(bytes, options);
+    const verdict = verifiedCertificate(bytes, options, context);
     if (!saveFile(bytes, options, context)) return;
     context.result({ file: out, text: commandText(verdict), ...verdict }, [
       `${out}:`,
@@ -85,12 +85,17 @@ async function versionOf(key: string, options: GetOptions, context: CommandConte
 }
 
 /** The agent may lie, so we verify its certificate: with the members' keys that are here, or else with those in the certificate. */
-function verifiedCertificate(bytes: Uint8Array, { data, agent }: GetOptions): Valid {
+function verifiedCertificate(bytes: Uint8Array, { data, agent }: GetOptions, context: CommandContext): Valid {
   const path = agent.length > 0 ? undefined : membersFileNear(data ?? findDataFolder());
   const members = path === undefined ? encodeSigners(signersInCertificate(bytes)) : readFileSync(path);
   const verdict = verifyCertificate(bytes, { members });
-  if (verdict.kind === "valid") return verdict;
-  throw invalidProof("The agent's certificate", verdict.why, "Ask another one: --agent <host:port>.");
+  if (verdict.kind !== "valid")
+    throw invalidProof("The agent's certificate", verdict.why, "Ask another one: --agent <host:port>.");
+  if (path === undefined)
+    context.remark(
+      "Checked only with keys that the agent sent. To trust it: quorate cert verify FILE --members cluster.json",
+    );
+  return verdict;
 }
 
 interface VerifyOptions extends MembersOptions {
