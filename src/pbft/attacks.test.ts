@@ -241,6 +241,16 @@ describe("a single liar or lost message does not halt the group", () => {
     expect(member.sentOf("batchAnswer")).toMatchObject([{ batch }]);
   });
 
+  test("B15: a member executes a batch that it has replaced, once a quorum commits that in a later view", () => {
+    const member = TestMember.woken({ place: 2 });
+    const { messages } = member;
+    const batch = member.batch("first");
+    member.receive(0, messages.prePrepare(1, batch));
+    inSecondView(member).receive(1, messages.prePrepare(1, member.batch("second", 2), 2));
+    for (const place of [0, 1, 3]) member.receive(place, messages.commit(place, 1, batch, 4));
+    expect(member.texts).toEqual(["first"]);
+  });
+
   test("B15: a member asks again for a batch that the view re-proposes", () => {
     const member = TestMember.woken({ place: 2 });
     const { messages } = member;
