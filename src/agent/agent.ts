@@ -344,6 +344,7 @@ export class AgentRuntime {
   report(hub: GroupHub | undefined): StatusReport {
     const status = hub?.status();
     const { groups, failedGroups, agents, syncTimes, credentials } = this;
+    const { keys, network } = this.#peers;
     const syncs = syncTimes.report();
     const syncingMs = Math.round(syncTimes.syncingMs(performance.now()));
     return {
@@ -360,12 +361,15 @@ export class AgentRuntime {
       ...(credentials !== undefined && { keysEndAtMs: credentials.endsAtMs }),
       ...(status === undefined ? {} : { status }),
       wireVersionMax: this.#checked.wireVersionMax,
-      ...(hub === undefined && keyField(this.#peers.network.key)),
+      ...(hub === undefined && {
+        ...keyField(network.key),
+        added: agents.flatMap(({ id }) => (keys.addedKeyOf(id) === undefined ? [] : [id])),
+      }),
       links: this.links.map(({ id, up, version }) => ({
         id,
         up,
         ...(version !== undefined && { version }),
-        ...(hub === undefined && keyField(this.#peers.keys.keyOf(id as AgentId))),
+        ...(hub === undefined && keyField(keys.requiredKeyOf(id as AgentId))),
       })),
     };
   }

@@ -7,7 +7,7 @@ import { limits } from "../core/limits.ts";
 import { dialAddress, formatAddress } from "../platform/address.ts";
 import { type AgentPlace, remotePlace } from "../client/diagnosis/agent-place.ts";
 import { type AgentView, answerMsMax, queryAgent, queryAgents } from "../client/diagnosis/query-agents.ts";
-import { aboutMadeAnew, votersMadeAnew } from "../client/diagnosis/new-folders.ts";
+import { aboutNamesake } from "../client/diagnosis/namesakes.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";
@@ -249,9 +249,8 @@ async function requireSameAgent(id: string, address: string, options: MembersOpt
   const { cluster } = view.report;
   if (cluster !== undefined && clusters.length > 0 && !clusters.includes(cluster))
     throw refusal("DENIED", `The agent at ${address} is the ${id} of another cluster.`, hint);
-  if (!votersMadeAnew([...ours, view], group).includes(view)) return;
-  const [what, toDo] = aboutMadeAnew(view, group);
-  throw refusal("DENIED", `${what}.`, toDo);
+  const [what, toDo] = aboutNamesake(view, [...ours, view], group) ?? [];
+  if (toDo !== undefined) throw refusal("DENIED", `${what}.`, toDo);
 }
 
 /** A damaged member knows no members until the others have removed it and added it again. Our change would undo that removal. */

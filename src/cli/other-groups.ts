@@ -7,7 +7,7 @@ import {
   newestOf,
   queryAgents,
 } from "../client/diagnosis/query-agents.ts";
-import { votersMadeAnew } from "../client/diagnosis/new-folders.ts";
+import { membersMadeAnew } from "../client/diagnosis/namesakes.ts";
 import { groupDefault } from "../core/ids.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import { type GroupStatus, takesPart } from "../net/gateway.ts";
@@ -68,11 +68,11 @@ function requireReady(
     const hint = `Its program has to open the group first, with \`joining: true\`. \`quorate agent\` hosts only ${groupDefault}.`;
     throw refusal("GROUP_MISMATCH", `${id} does not host the group ${group}.`, hint);
   }
-  const keeping = others.filter((name) => votersMadeAnew(views, name).includes(newcomer));
+  const keeping = others.filter((name) => membersMadeAnew(views, name).includes(newcomer));
   if (keeping.length === 0) return;
   throw refusal(
     "DENIED",
-    `${id} is a voter of ${groupList(keeping)} whose data folder was made anew, so the others refuse it.`,
+    `${id} is a member of ${groupList(keeping)} whose data folder was made anew, so the others refuse it.`,
     `If the old ${id} is lost for good, first remove it from each group: quorate members remove ${id} --group ${keeping[0]}. Otherwise choose another name.`,
   );
 }

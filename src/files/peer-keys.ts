@@ -82,11 +82,17 @@ export class PeerKeys {
 
   /** Undefined if we have never met the peer, and no group has defined its key. */
   keyOf(peer: AgentId): Uint8Array | undefined {
-    return (
-      this.#admitted.get(peer) ??
-      this.#keysInGroups(peer).find((key) => key !== undefined) ??
-      this.#firstKeys.get(peer)
-    );
+    return this.#admitted.get(peer) ?? this.requiredKeyOf(peer);
+  }
+
+  /** Undefined if we would accept any key. */
+  requiredKeyOf(peer: AgentId): Uint8Array | undefined {
+    return this.addedKeyOf(peer) ?? this.#firstKeys.get(peer);
+  }
+
+  /** The key with which a group has added this agent; undefined for a founder. */
+  addedKeyOf(agent: AgentId): Uint8Array | undefined {
+    return this.#keysInGroups(agent).find((key) => key !== undefined);
   }
 
   /** How many members the group was last known to have; may be 0 for a sole founder, or in a folder of the first release. */

@@ -135,6 +135,8 @@ export interface StatusReport {
   readonly failedGroups?: readonly string[];
   /** Its public key, in base64url. Absent if the report is about one group. */
   readonly key?: string;
+  /** Those of `agents` that a change of members has added, with their keys. Absent if the report is about one group. */
+  readonly added?: readonly string[];
 }
 
 /** The state of an agent's link to one peer. */

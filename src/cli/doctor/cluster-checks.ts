@@ -12,7 +12,7 @@ import {
   ownAddress,
   unlessFarAway,
 } from "../../client/diagnosis/query-agents.ts";
-import { votersMadeAnew } from "../../client/diagnosis/new-folders.ts";
+import { namesakesIn, refusersOf } from "../../client/diagnosis/namesakes.ts";
 import { ofAnotherCluster } from "../../files/cluster-id.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
@@ -145,8 +145,8 @@ function findOtherClusters(found: Findings, running: readonly AgentView[]): void
 
 /** Agents that run twice. */
 function findCopies(found: Findings, running: readonly AgentView[]): void {
-  const anew = madeAnew(running);
-  const others = running.filter(({ id }) => !anew.has(id));
+  const skipped = namesakes(running);
+  const others = running.filter(({ id }) => !skipped.has(id));
   for (const those of grouped(others, ({ id, report }) => `${id} ${report?.cluster}`).values()) {
     if (those.length < 2) continue;
     found.problem(
@@ -156,10 +156,10 @@ function findCopies(found: Findings, running: readonly AgentView[]): void {
   }
 }
 
-/** Voters whose data folder was made anew. We skip them, because the findings of their groups report them. */
-function madeAnew(running: readonly AgentView[]): ReadonlySet<string> {
+/** Agents with a member's name and another data folder. We skip them, because the findings of their groups report them. */
+function namesakes(running: readonly AgentView[]): Set<string> {
   const groups = new Set(running.flatMap((view) => [...view.groups.keys()]));
-  return new Set([...groups].flatMap((group) => votersMadeAnew(running, group)).map(({ id }) => id));
+  return new Set([...groups].flatMap((group) => [...namesakesIn(running, group).keys()]).map(({ id }) => id));
 }
 
 function compareVersions(found: Findings, running: readonly AgentView[]): void {
@@ -197,14 +197,24 @@ function groupsWithLoggedRules(
 
 /** Links that are down although both ends answer. */
 function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
-  const anew = madeAnew(running);
-  const here = new Set(running.map(({ id }) => id).filter((id) => !anew.has(id)));
+  const skipped = namesakes(running);
+  const here = new Set(running.map(({ id }) => id).filter((id) => !skipped.has(id)));
+  for (const view of running) {
+    const refusers = here.has(view.id) ? refusersOf(view, running) : [];
+    if (refusers.length === 0) continue;
+    here.delete(view.id);
+    skipped.add(view.id);
+    found.problem(
+      `${view.id} has another key than before, so it is refused by ${names(refusers)}`,
+      `If its data folder was made anew, stop it: it has forgotten its promises. Treat it as an agent whose disk is lost: docs/operations.md. If it has replaced another ${view.id}, this ends once they reach a member that knows that.`,
+    );
+  }
   const broken = running.flatMap(({ id, report }) =>
     (report?.links ?? [])
       .filter((link) => !link.up && here.has(id) && here.has(link.id) && id < link.id)
       .map((link) => `${id} and ${link.id}`),
   );
-  if (broken.length + anew.size === 0) found.fine("they reach each other");
+  if (broken.length + skipped.size === 0) found.fine("they reach each other");
   for (const pair of broken) {
     found.problem(
       `no link between ${pair}`,

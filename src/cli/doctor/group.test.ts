@@ -96,10 +96,12 @@ test("a voter whose folder was made anew does not count, and the network is not 
   expect(issuesIn(memberFindings("main", [empty, ...all]))).toEqual([anew]);
 });
 
-/** `keys`: the agent's own key, and those that it expects of the others. It has no link. */
-function keyed(view: AgentView, keys: Readonly<Record<string, string>>): AgentView {
-  const links = Object.entries(keys).flatMap(([id, key]) => (id === view.id ? [] : [{ id, up: false, key }]));
-  return { ...view, report: { ...view.report!, key: keys[view.id]!, links } };
+/** `keys`: the agent's own key, and those that it expects of the others. Its link to c is down. */
+function keyed(view: AgentView, keys: Readonly<Record<string, string>>, ...added: string[]): AgentView {
+  const links = Object.entries(keys).flatMap(([id, key]) =>
+    id === view.id ? [] : [{ id, up: id !== "c", key }],
+  );
+  return { ...view, report: { ...view.report!, key: keys[view.id]!, links, added } };
 }
 
 describe("a founder that was created again", () => {
@@ -124,10 +126,57 @@ describe("a founder that was created again", () => {
     ],
     [
       "replaced the old one while a member was away",
-      [keyed(running("a"), renewed), keyed(leaderless("b"), old), keyed(running("c"), renewed)],
+      [keyed(running("a"), renewed, "c"), keyed(leaderless("b"), old), keyed(empty, renewed)],
+    ],
+    [
+      "meets only the member that was away",
+      [keyed(leaderless("b"), old), keyed(leaderless("c"), renewed, "c")],
     ],
   ])("is not mistaken for one that %s", (_, views) => {
     expect(disagreementsIn("main", views)).toEqual([]);
+  });
+
+  test("stays known if a member that never met the old one accepts it", () => {
+    const views = [keyed(running("a"), old), keyed(running("b"), renewed), keyed(empty, renewed)];
+    expect(disagreementsIn("main", views)).toEqual([anew]);
+    const fed = [...views.slice(0, 2), keyed(running("c"), renewed)];
+    expect(issuesIn(clusterFindings(fed))).toEqual([
+      "problem: c has another key than before, so it is refused by a",
+    ]);
+    const young = { leader: "c", last: 1, committed: 1 };
+    const forked = [
+      views[0]!,
+      keyed(running("b", { status: young }), renewed),
+      keyed(running("c", { status: { ...young, role: "leader" } }), renewed),
+    ];
+    expect(disagreementsIn("main", forked)).toEqual([expect.stringContaining("two histories: c founded it")]);
+  });
+
+  test("is to be stopped before a member starts that may never have met the old one", () => {
+    const views = [keyed(leaderless("a"), old), silent("b"), keyed(empty, renewed)];
+    expect(JSON.stringify(memberFindings("main", views))).toContain("stop c, then start the others");
+  });
+
+  test("is known as a learner too, and with the backup that it was founded from", () => {
+    const status = { members: ["a", "b"], learners: ["c"] };
+    const restored = leaderless("c", { term: 1, last: 5, committed: 5, base: { index: 5, bytes: 1 } });
+    const [finding] = memberFindings("main", [
+      keyed(running("a", { status }), old),
+      keyed(restored, renewed),
+    ]);
+    expect(finding).toMatchObject({ what: anew.replace("voter", "learner"), toDo: / --learner\.$/ });
+  });
+
+  test.each([running("c"), leaderless("c")])("differs from the folder that was replaced (%#)", (view) => {
+    const views = [keyed(running("a"), renewed, "c"), keyed(running("b"), renewed, "c"), keyed(view, old)];
+    expect(disagreementsIn("main", views)).toEqual([
+      "the c at 127.0.0.1:7402 was replaced by another agent of that name, so the others refuse it",
+    ]);
+  });
+
+  test("has a second history also while it has no leader", () => {
+    const views = [keyed(leaderless("a"), old), keyed(leaderless("c"), renewed)];
+    expect(disagreementsIn("main", views)).toEqual([expect.stringContaining("two histories")]);
   });
 
   test("begins a second history together with another, and nobody is told to remove a member", () => {

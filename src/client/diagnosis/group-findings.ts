@@ -17,7 +17,7 @@ import {
   ownAddress,
   type KnownLeader,
 } from "./query-agents.ts";
-import { aboutMadeAnew, secondFounding, votersMadeAnew } from "./new-folders.ts";
+import { aboutNamesake, namesakesIn, secondFounding } from "./namesakes.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { type Finding, Findings, names } from "./findings.ts";
 import { checkQuorum, findLostLearners, sizesIn, type Voters } from "./quorum-findings.ts";
@@ -52,9 +52,9 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
     );
   // Without a leader, even the newest status may lack members that were added since.
   const current = findLeader(views, group) && newestOf(withoutStopped(group, views), group);
-  const anew = votersMadeAnew(views, group);
+  const namesakes = namesakesIn(views, group);
   const members = views.filter((view) => {
-    if (anew.includes(view)) return true;
+    if (namesakes.has(view)) return true;
     const { id, isLocal, report, groups } = view;
     const own = groups.get(group);
     const isStopped = isLocal && report === undefined && group === groupDefault;
@@ -86,7 +86,7 @@ export function disagreementsIn(group: string, views: readonly AgentView[]): rea
   if (split !== undefined) return [split];
   const found = new Findings(`group ${group}`);
   const statuses = statusesOf(group, withoutStopped(group, views));
-  for (const view of votersMadeAnew(views, group)) found.problem(...aboutMadeAnew(view, group));
+  findNamesakes(found, group, views);
   for (const view of views) findObjections(found, group, view, views);
   compareMechanisms(found, statuses);
   compareMemberships(found, statuses);
@@ -143,10 +143,17 @@ function groupsWith(id: string, views: readonly AgentView[]): readonly string[] 
 /** `views`: all agents of the cluster, including those that don't answer. */
 export function groupFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
   const found = new Findings(`group ${group}`);
-  for (const view of votersMadeAnew(views, group)) found.problem(...aboutMadeAnew(view, group));
+  findNamesakes(found, group, views);
   compareHistories(found, group, views);
   compareMembers(found, group, views);
   return found.list;
+}
+
+function findNamesakes(found: Findings, group: string, views: readonly AgentView[]): void {
+  for (const view of namesakesIn(views, group).keys()) {
+    const about = aboutNamesake(view, views, group);
+    if (about !== undefined) found.problem(...about);
+  }
 }
 
 /** For the members that share one history. */
@@ -411,11 +418,11 @@ function compareDigests(found: Findings, statuses: readonly MemberStatus[]): voi
   found.fine(`${compared} of them are at the same entry, with the same state`);
 }
 
-/** Leaves out what stopped members and those made anew say of the group: it belongs to another history. */
+/** Leaves out what stopped members and namesakes say of the group: it belongs to another history. */
 function withoutStopped(group: string, views: readonly AgentView[]): readonly AgentView[] {
-  const anew = votersMadeAnew(views, group);
+  const namesakes = namesakesIn(views, group);
   return views.map((view) => {
-    if (view.groups.get(group)?.contradiction === undefined && !anew.includes(view)) return view;
+    if (view.groups.get(group)?.contradiction === undefined && !namesakes.has(view)) return view;
     return { ...view, groups: new Map([...view.groups].filter(([name]) => name !== group)) };
   });
 }

@@ -90,9 +90,12 @@ async function queryTransitively(
 ): Promise<readonly AgentView[]> {
   const found = new Map<string, AgentView>();
   const tried = new Set<string>();
-  const isSettled = (id: string): boolean => {
+  /** `by` names the agent at this address. If it expects another key there, we have only found a namesake. */
+  const isSettled = (id: string, address: string, by: StatusReport | undefined): boolean => {
     const before = found.get(id);
-    return before !== undefined && (before.isLocal || before.report !== undefined);
+    if (before?.report === undefined) return before?.isLocal === true;
+    const { key } = before.report;
+    return ownAddress(before) === address || (by?.links?.find((link) => link.id === id)?.key ?? key) === key;
   };
   let next = places;
   while (next.length > 0) {
@@ -113,7 +116,8 @@ async function queryTransitively(
       const mayBeAny = group === allGroups && [...groups.values()].some((one) => one.members.length === 0);
       const listedBy = report?.cluster === undefined ? undefined : clusterIdFrom(report.cluster);
       for (const { id, address } of report?.agents ?? []) {
-        if (!(mayBeAny || members.has(id)) || isSettled(id) || tried.has(`${id} ${address}`)) continue;
+        if (!(mayBeAny || members.has(id)) || isSettled(id, address, report) || tried.has(`${id} ${address}`))
+          continue;
         further.set(`${id} ${address}`, { ...remotePlace(id, address, places[0]?.credentials), listedBy });
       }
     }

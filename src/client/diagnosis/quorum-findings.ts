@@ -6,7 +6,7 @@ import type { GroupStatus } from "../../net/gateway.ts";
 import { count, counted } from "../../platform/numbers.ts";
 import type { Findings } from "./findings.ts";
 import { type AgentView, agentsReaching, isRunning, type KnownLeader, mayRunUnseen } from "./query-agents.ts";
-import { votersMadeAnew } from "./new-folders.ts";
+import { membersMadeAnew } from "./namesakes.ts";
 
 const theyRun = "They run: see the other findings about them";
 
@@ -109,15 +109,17 @@ function withoutQuorum(
 ): string {
   const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
   if (allRun(missing, late)) return `They run, but did not tell their status in time. ${whyNoStatus}`;
-  const anew = votersMadeAnew(views, group).map(({ id }) => id);
+  const anew = membersMadeAnew(views, group).map(({ id }) => id);
   const isDamaged = (id: string): boolean =>
     !allRun([id], views) && views.some((view) => view.id === id && view.note !== "");
   const damaged = missing.filter((id) => anew.includes(id) || isDamaged(id));
-  if (damaged.length <= spare)
-    return allRun(missing, views) ? `${theyRun}.` : "Nothing is decided until more of them run: start them.";
-  const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
-  // `recover` takes an agent that answers for a member that is not lost.
+  // A member that never met the old agent would accept the new one. And `recover` takes one that answers for a member that is not lost.
   const first = anew.length === 0 ? "" : `stop ${anew.join(", ")}, then `;
+  if (damaged.length <= spare)
+    return allRun(missing, views)
+      ? `${theyRun}.`
+      : `Nothing is decided until more of them run: ${first}start ${first === "" ? "them" : "the others"}.`;
+  const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
   return mechanism === "pbft" ? putBack : `${putBack} Only if it is lost for good: ${first}quorate recover.`;
 }
 

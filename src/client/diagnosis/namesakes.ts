@@ -1,0 +1,108 @@
+/**
+ * Finds agents that have a member's name, but not its data folder. Each folder has its own key, and agents report the keys that they
+ * expect. They know a founder by the first key that it showed them, and a later member by the key that it was added with.
+ */
+import { groupDefault, groupOption } from "../../core/ids.ts";
+import { type GroupStatus, takesPart } from "../../net/gateway.ts";
+import { names } from "./findings.ts";
+import { type AgentView, linkedAgents, newestOf, ownAddress } from "./query-agents.ts";
+
+/**
+ * `anew`: its folder is empty. `replaced`: it has the folder of an earlier member of that name. `secondHistory`: its folder is new, and it
+ * has decided entries with other new ones.
+ */
+export type Namesake = "anew" | "replaced" | "secondHistory";
+
+export function namesakesIn(views: readonly AgentView[], group: string): ReadonlyMap<AgentView, Namesake> {
+  const newest = newestOf(views, group);
+  const named = views.filter(({ id, groups }) => groups.has(group) && takesPart({ ...newest!, self: id }));
+  const statusOf = ({ groups }: AgentView): GroupStatus => groups.get(group)!;
+  const members = named.filter((view) => statusOf(view).members.length > 0);
+  const refused = named.filter((view) => refusersOf(view, members).length > 0);
+  const trusted = members.filter((view) => !refused.includes(view));
+  const linked = members.flatMap(({ report }) => (report === undefined ? [] : linkedAgents(report)));
+  const kindOf = (view: AgentView): Namesake | undefined => {
+    const status = statusOf(view);
+    const refusers = refusersOf(view, members);
+    const isAccepted = trusted.some((member) => accepts(member, view) === true);
+    if (refusers.length === 0) {
+      // Earlier programs report no keys. A voter that has just opened the group knows no members either, but it has a link.
+      const isOut = !linked.includes(view.id) || members.some(({ id }) => id === view.id);
+      const waitsToJoin = !members.includes(view) && newest!.members.includes(view.id);
+      return waitsToJoin && isOut && !isAccepted ? "anew" : undefined;
+    }
+    // The members that refuse it have missed a replacement.
+    if (trusted.some((member) => accepts(member, view) === true && wasAdded(view, member))) return undefined;
+    if (isEmpty(status)) return "anew";
+    const leader = members.find((other) => other.id === status.leader && statusOf(other).role === "leader");
+    // The members disagree on its key. We can only tell who is right if its leader lacks what they have decided.
+    const isForked = refusers.some((member) => leader && statusOf(member).committed > statusOf(leader).last);
+    if (isAccepted && !isForked) return undefined;
+    const followsNamesake = leader !== undefined && refused.includes(leader);
+    if (refusers.some((member) => wasAdded(view, member)) && !followsNamesake) return "replaced";
+    return wasAdded(view, view) ? undefined : "secondHistory";
+  };
+  const found = new Map<AgentView, Namesake>();
+  for (const view of named) {
+    const kind = kindOf(view);
+    if (kind !== undefined) found.set(view, kind);
+  }
+  return found;
+}
+
+export function membersMadeAnew(views: readonly AgentView[], group: string): readonly AgentView[] {
+  return [...namesakesIn(views, group)].flatMap(([view, kind]) => (kind === "anew" ? [view] : []));
+}
+
+/** The agents that expect another key under this one's name. */
+export function refusersOf(view: AgentView, views: readonly AgentView[]): readonly AgentView[] {
+  return views.filter((other) => accepts(other, view) === false);
+}
+
+/** Undefined if the member knows no key for that name, or one of the two runs a program that reports none. */
+function accepts(member: AgentView, { id, report }: AgentView): boolean | undefined {
+  const expected = member.report?.links?.find((link) => link.id === id)?.key;
+  return expected === undefined || report?.key === undefined ? undefined : expected === report.key;
+}
+
+/** Whether `by` knows of a change of members that added an agent of this name. */
+function wasAdded({ id }: AgentView, by: AgentView): boolean {
+  return by.report?.added?.includes(id) === true;
+}
+
+/** It has no entries, or only the backup that it was founded from. */
+function isEmpty({ last, base, term, loggedMs }: GroupStatus): boolean {
+  return last === 0 || (last === base?.index && term === 1 && loggedMs === undefined);
+}
+
+/** What is wrong with a namesake, and what to do. Undefined for any other agent, and for a second history. */
+export function aboutNamesake(
+  view: AgentView,
+  views: readonly AgentView[],
+  group: string = groupDefault,
+): readonly [what: string, toDo: string] | undefined {
+  const { id } = view;
+  const kind = namesakesIn(views, group).get(view);
+  if (kind === "replaced")
+    return [
+      `the ${id} at ${ownAddress(view)} was replaced by another agent of that name, so the others refuse it`,
+      "Stop it, and move its folder away.",
+    ];
+  if (kind !== "anew") return undefined;
+  const option = groupOption(group);
+  const isVoter = newestOf(views, group)!.members.includes(id);
+  return [
+    `${id} is a ${isVoter ? "voter" : "learner"} whose data folder was made anew, so the others refuse it`,
+    `Stop it first: a member that never met the old ${id} would accept it. If the old ${id} still runs, give this one another name. Otherwise put the old folder back as it last was. If that is lost for good: quorate members remove ${id}${option}, start it again, then quorate members add ${id}=${ownAddress(view)}${isVoter ? "" : " --learner"}${option}.`,
+  ];
+}
+
+/** If a quorum of the founders was created again, they elect a leader and begin with an empty log. Says how, or undefined. */
+export function secondFounding(views: readonly AgentView[], group: string): string | undefined {
+  const founders = [...namesakesIn(views, group)].flatMap(([view, kind]) =>
+    kind === "secondHistory" ? [view] : [],
+  );
+  if (founders.length === 0) return undefined;
+  const earlier = new Set(founders.flatMap((view) => refusersOf(view, views)));
+  return `${names(founders)} founded it again with ${founders.length === 1 ? "a new data folder" : "new data folders"}; the earlier history is at ${names([...earlier])}`;
+}
