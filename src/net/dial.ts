@@ -144,6 +144,8 @@ function socketTo(to: string | HostPort, credentials: Credentials | undefined): 
   });
 }
 
+export const closedBeforeTls = "closed the connection before the TLS handshake finished";
+
 /** Explains a failed TLS handshake or a rejected certificate; undefined for a plain network error. */
 function explainTlsError(where: string, error: NodeJS.ErrnoException): QuorateError | undefined {
   const isOfNetwork = error.syscall !== undefined || error.code?.startsWith("ERR_SOCKET") === true;
@@ -152,7 +154,7 @@ function explainTlsError(where: string, error: NodeJS.ErrnoException): QuorateEr
   if (error.code === "ECONNRESET") {
     return notDone(
       "CANNOT_CONNECT",
-      `The server at ${where} closed the connection before the TLS handshake finished.`,
+      `The server at ${where} ${closedBeforeTls}.`,
       "If it is an agent, it has no keys, or is just ending. Start it with keys, or leave them out here.",
       error,
     );

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { silentAgent } from "../../client/client-pool.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
+import { closedBeforeTls } from "../../net/dial.ts";
 import { clusterFindings } from "./cluster-checks.ts";
 import { elsewhere, issuesIn, running, silent, unreached } from "./test-views.ts";
 
@@ -173,10 +174,12 @@ test("an agent that was only waited for too briefly may be far away", () => {
   expect(advice(running("a"), silent("b", false))).not.toContain("--timeout");
 });
 
-test("an agent that answers for another cluster is not taken for stopped", () => {
-  const foreign = { ...silent("b", false), why: "The agent refuses: this agent belongs to another cluster" };
-  const toDo = clusterFindings([running("a"), foreign]).flatMap((finding) => finding.toDo ?? []);
-  expect(toDo).toEqual([expect.stringContaining("init --cluster")]);
+test.each([
+  ["The agent refuses: this agent belongs to another cluster", "init --cluster"],
+  [`The server ${closedBeforeTls}.`, "keys.pem"],
+])("an agent is not taken for stopped if we hear: %s", (why, advice) => {
+  const findings = clusterFindings([running("a"), { ...silent("b", false), why }]);
+  expect(findings.flatMap(({ toDo }) => toDo ?? [])).toEqual([expect.stringContaining(advice)]);
 });
 
 test("a group whose members all wait for a repair is a problem", () => {

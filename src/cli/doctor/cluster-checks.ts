@@ -12,6 +12,7 @@ import {
   ownAddress,
   unlessFarAway,
 } from "../../client/diagnosis/query-agents.ts";
+import { closedBeforeTls } from "../../net/dial.ts";
 import { namesakesIn, refusersOf } from "../../client/diagnosis/namesakes.ts";
 import { ofAnotherCluster } from "../../files/cluster-id.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
@@ -117,6 +118,11 @@ function findMissing(found: Findings, views: readonly AgentView[], running: read
       found.problem(
         what,
         "Check the address. If it is right, that agent was created without this cluster's id (init --cluster), or one of them was restored or recovered.",
+      );
+    else if (view.why.includes(closedBeforeTls))
+      found[isFar ? "warning" : "problem"](
+        what,
+        "It probably runs without keys: check the keys.pem in its folder, and start it again.",
       );
     else if (isFar)
       found.warning(
