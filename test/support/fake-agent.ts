@@ -6,6 +6,7 @@ import { AgentServer } from "../../src/agent/server/agent-server.ts";
 import { systemClock } from "../../src/platform/clock.ts";
 import { GroupHub } from "../../src/agent/group-hub.ts";
 import { LoopScheduler } from "../../src/platform/scheduler.ts";
+import type { StatusReport } from "../../src/net/client-wire.ts";
 import { type NetworkEvents, TcpNetwork } from "../../src/net/tcp-network.ts";
 import type { Credentials } from "../../src/net/tls/credentials.ts";
 import { logCodec } from "../../src/log/codec.ts";
@@ -29,6 +30,8 @@ export class FakeAgent {
   readonly guard = new ClientGuard({ hubs: () => [...this.#hubs.values()], isAgent: () => false });
   /** The agents that clients are told about. */
   agents: readonly { id: AgentId; address: string }[] = [];
+  /** Further fields of its status report. */
+  reported: Partial<StatusReport> = {};
   /** Peers whose pulses have arrived. */
   readonly heard: AgentId[] = [];
 
@@ -83,7 +86,13 @@ export class FakeAgent {
         report: (hub) => {
           const status = hub?.status();
           const groups = [...this.#hubs.keys()];
-          return { agent: this.id, groups, agents: this.agents, ...(status === undefined ? {} : { status }) };
+          return {
+            agent: this.id,
+            groups,
+            agents: this.agents,
+            ...this.reported,
+            ...(status === undefined ? {} : { status }),
+          };
         },
       },
     });

@@ -46,6 +46,22 @@ test("two agents of one name are both listed, and one that is asked twice only o
   expect(views.map(({ address }) => address)).toEqual(twins.map(({ address }) => address));
 });
 
+test("a member is asked at the address that others name, if the agent with its name here has another key", async () => {
+  const [{ agents, groups }, before] = await Promise.all([fakeCluster(2), fakeCluster(1)]);
+  for (const group of groups) group.members = membersOf(agents.map(({ id }) => id));
+  const [member, other, replaced] = [agents[0]!, agents[1]!, before.agents[0]!];
+  member.agents = other.agents = agents.map(({ id, address }) => ({ id, address }));
+  replaced.agents = [{ id: replaced.id, address: replaced.address }];
+  replaced.reported = { key: "old" };
+  const places = [replaced, other].map(({ id, address }) => remotePlace(id, address, undefined));
+  const askedAt = async (key: string): Promise<string[]> => {
+    other.reported = { links: [{ id: member.id, up: true, key }] };
+    return (await queryAgents(places, 5000)).map(({ address }) => address);
+  };
+  expect(await askedAt("old")).not.toContain(member.address);
+  expect(await askedAt("new")).toContain(member.address);
+});
+
 test("the time in which we are suspended does not count against an agent", async () => {
   const { agents } = await fakeCluster(1);
   const { id, address } = agents[0]!;
