@@ -10,6 +10,7 @@ import { backUp } from "../../src/client/back-up.ts";
 import { newClusterId } from "../../src/files/cluster-id.ts";
 import { createDataFolder } from "../../src/files/data-folder.ts";
 import { connect, map } from "../../src/index.ts";
+import type { GroupStatus } from "../../src/net/gateway.ts";
 import { mapMachine } from "../../src/state/index.ts";
 import { failure, freePort, Notes, temporaryFolder, until } from "../support/runtime.ts";
 
@@ -23,7 +24,10 @@ class Cluster {
   readonly #addresses = new Map<Id, string>();
   readonly #running = new Map<Id, AgentRuntime>();
 
-  async prepare(): Promise<this> {
+  #timing = {};
+
+  async prepare(timing: { electionTimeoutMs?: [number, number] } = {}): Promise<this> {
+    this.#timing = timing;
     for (const id of ids) {
       this.#addresses.set(id, `127.0.0.1:${await freePort()}`);
       createDataFolder(join(this.folder, id), { agent: id, cluster: this.#id });
@@ -42,7 +46,9 @@ class Cluster {
         dataDir: join(this.folder, id),
         listen: this.addressOf(id),
         peers: ids.map((peer) => ({ id: peer, address: this.addressOf(peer) })),
-        groups: [{ name: "main", mechanism: "raft", members: ids, machines: { map: mapMachine() } }],
+        groups: [
+          { name: "main", mechanism: "raft", members: ids, machines: { map: mapMachine() }, ...this.#timing },
+        ],
         logger: this.notes,
       });
       this.#running.set(id, agent);
@@ -54,8 +60,8 @@ class Cluster {
     for (const id of those) await this.#running.get(id)?.close();
   }
 
-  contradictionAt(id: Id): unknown {
-    return this.#running.get(id)?.hub("main")?.status()?.contradiction;
+  statusAt(id: Id): GroupStatus | undefined {
+    return this.#running.get(id)?.hub("main")?.status();
   }
 
   /** Writes the keys, with a client that knows only that agent's address. */
@@ -89,7 +95,7 @@ test(
       await cluster.put("agent_1", "other");
     }
     await cluster.run("agent_3");
-    await until(() => cluster.contradictionAt("agent_3") !== undefined, "agent_3 finds out");
+    await until(() => cluster.statusAt("agent_3")?.contradiction !== undefined, "agent_3 finds out");
     await cluster.put("agent_3", "more");
 
     const path = at("saved.snapshot");
@@ -102,11 +108,49 @@ test(
 
     await cluster.close("agent_3");
     await cluster.run("agent_3");
-    expect(cluster.contradictionAt("agent_3")).toBeDefined();
+    expect(cluster.statusAt("agent_3")?.contradiction).toBeDefined();
     const pinned = await connect({ agents: [cluster.addressOf("agent_3")], pin: true });
     onTestFinished(async () => pinned.close());
     const group = pinned.group("main", { mechanism: "raft", state: { map: map<string>() } });
     const error = await failure(async () => group.state.map.get("a", { timeoutMs: 300 }));
     expect(error.code).toBe("DIVERGED");
+  },
+);
+
+test(
+  "R5: a member that was found to lack acknowledged entries is repaired at its next start, whoever leads then",
+  { timeout: 60_000 },
+  async () => {
+    // Only the leader knows what was acknowledged, so a slow machine must not cause an election.
+    const cluster = await new Cluster().prepare({ electionTimeoutMs: [1500, 2500] });
+    const at = (name: string): string => join(cluster.folder, name);
+    await cluster.run(...ids);
+    await cluster.put("agent_1", "first");
+    await cluster.close("agent_3");
+    cpSync(at("agent_3"), at("copy"), { recursive: true });
+    await cluster.put("agent_1", "second");
+    await cluster.run("agent_3");
+    await cluster.put("agent_1", "third");
+    const leader = () =>
+      [cluster.statusAt("agent_1"), cluster.statusAt("agent_2")].find((one) => one?.role === "leader");
+    await until(
+      () => leader()?.peers.every(({ matched }) => matched === leader()?.last) === true,
+      "all have all",
+    );
+    await cluster.close("agent_3");
+    renameSync(at("agent_3"), at("newer"));
+    renameSync(at("copy"), at("agent_3"));
+    await cluster.run("agent_3");
+    await until(() => cluster.statusAt("agent_3") === undefined, "agent_3 finds out");
+
+    // A new leader does not know what it had acknowledged.
+    await cluster.close(...ids);
+    await cluster.run("agent_3");
+    expect(cluster.statusAt("agent_3")).toBeUndefined();
+    await cluster.run("agent_1", "agent_2");
+    await until(() => cluster.notes.count("this agent votes again") > 0, "the repair ends", 30_000);
+    await cluster.close("agent_3");
+    await cluster.run("agent_3");
+    expect(cluster.statusAt("agent_3")).toBeDefined();
   },
 );
