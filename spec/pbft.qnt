@@ -29,7 +29,9 @@ module pbft {
     1 + g.members.keys().filter(id => { from: id, view: view, word: word }.in(g.messages)).size()
 
   pure def become(g: Group, id: Id, step: Step, taken: Member): Group = {
-    val m = taken.propose()
+    // If the window has moved, the member accepts more of what its view started with.
+    val hasMoved = taken.isActive and taken.stable > g.members.get(id).stable
+    val m = (if (hasMoved) taken.enter(taken.view, taken.plan) else taken).propose()
     val after = { ...m, saying: Set() }
     val heard = { ...g, messages: g.messages.union(m.saying) }
     val decisions = m.saying.fold(g.decisions, (known, message) => match message.word {

@@ -8,6 +8,7 @@ import { isSignedBy } from "./agreement.ts";
 import { isCheckpoint } from "./batches.ts";
 import { encodeContent } from "./fields.ts";
 import type { CheckpointProof, ReplicaIndex, StateVote } from "./messages.ts";
+import { takeOver } from "./ordering.ts";
 import { planRelease, persist } from "./records.ts";
 import type { OwnCheckpoint, PbftState } from "./state.ts";
 
@@ -100,6 +101,8 @@ function makeStable(state: PbftState, proof: CheckpointProof): void {
   detectDivergence(state, proof);
   forgetOldCheckpoints(state);
   planRelease(state);
+  // The view may re-propose batches that were beyond our window.
+  takeOver(state);
 }
 
 function forgetOldCheckpoints(state: PbftState): void {

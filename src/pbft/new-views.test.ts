@@ -221,6 +221,28 @@ describe("a backup in a new view", () => {
     expect(member.sentOf("prepare").map(({ sequence }) => sequence)).toEqual([5, 6, 7, 8]);
   });
 
+  test("B7: votes for the rest as soon as its window moves", () => {
+    const member = TestMember.woken({ place: 3 }).decideThrough(4);
+    const { messages } = member;
+    const stable = messages.checkpointProof(4, member.sentOf("checkpoint")[0]!.digest, [0, 1, 2]);
+    const prepared = [messages.prepared(9, nullBatch, [1, 2])];
+    const changes = [0, 1, 2].map((place) => ({
+      place,
+      change: messages.viewChange(place, 2, prepared, stable),
+    }));
+    member.receive(
+      1,
+      messages.newView(
+        2,
+        changes,
+        Array.from({ length: 5 }, () => nullBatch),
+        4,
+      ),
+    );
+    expect(member.sentOf("prepare").at(-1)?.sequence).toBe(8);
+    expect(member.stabilize(4).sentOf("prepare").at(-1)?.sequence).toBe(9);
+  });
+
   test("B6: accepts no other batch after a restart either", () => {
     const { member, batch, newView } = taken();
     member.receive(1, newView).restart().settle();

@@ -19,13 +19,15 @@ import type { Beginning, Change, Choice, Said, State, Word } from "../../../tool
 import { MessageFactory } from "../../../src/pbft/test-messages.ts";
 
 const quorum = 3;
+/** Everybody's wall clock, in microseconds. */
+export const wall = 1e15;
 
 /** The model knows no snapshots. */
 export type Told = Exclude<PbftPromise, { readonly kind: "snapshot" }>;
 
 export class Dictionary {
   readonly words = new MessageFactory(4);
-  /** Everybody's clock. */
+  /** Everybody's monotonic clock. */
   timeMs = 1000;
   /** Every message so far, keyed by its form in the model. */
   readonly #promises = new Map<string, Told>();
@@ -195,7 +197,7 @@ export class Dictionary {
     if (known !== undefined) return known;
     const view = Math.floor(name / 10) as Term;
     const request = this.words.request(this.words.primaryOf(view), `a lie, ${number} ${name}`);
-    const batch: Batch = { view, time: this.timeMs * 1000 + 1e15, setsClock: false, requests: [request] };
+    const batch: Batch = { view, time: wall, setsClock: false, requests: [request] };
     this.#name(number, name, batch);
     return batch;
   }

@@ -1,5 +1,5 @@
 /** Real members of a PBFT group take the steps of the model, `spec/pbft.qnt`. */
-import { present } from "../../../src/core/index.ts";
+import { present, type Micros, type Now } from "../../../src/core/index.ts";
 import type { ReplicaIndex, PreparedProof } from "../../../src/pbft/messages.ts";
 import type {
   Choice,
@@ -11,7 +11,7 @@ import type {
 } from "../../../tools/spec/pbft-traces.mjs";
 import { TestMember, type AnyMessage as Message } from "../../../src/pbft/test-member.ts";
 import { status } from "../../../src/pbft/test-messages.ts";
-import { Dictionary, type Told } from "./dictionary.ts";
+import { Dictionary, type Told, wall } from "./dictionary.ts";
 
 /** The kinds of messages that bind their sender. The model leaves out all others. */
 const promises: ReadonlySet<string> = new Set<Told["kind"]>([
@@ -24,6 +24,13 @@ const promises: ReadonlySet<string> = new Set<Told["kind"]>([
 ]);
 
 type Choices = Readonly<Record<number, Choice>>;
+
+/** The model has no clocks, and its messages may arrive at any time. So the wall clock stands still, and no batch gets too old. */
+class TimelessMember extends TestMember {
+  override get now(): Now {
+    return { ...super.now, wall: wall as Micros };
+  }
+}
 
 export class ModelledMembers {
   readonly #dictionary = new Dictionary();
@@ -49,7 +56,7 @@ export class ModelledMembers {
   #begin(id: string): TestMember {
     const { words } = this.#dictionary;
     const limits = { checkpointSequences: 1, snapshotLogBytes: 2 ** 30 };
-    const member = new TestMember({ messages: words, place: this.#dictionary.placeOf(id), limits });
+    const member = new TimelessMember({ messages: words, place: this.#dictionary.placeOf(id), limits });
     this.#members.set(id, member);
     return member;
   }
