@@ -3,7 +3,7 @@
  * folder are built on it, and so are groups within one process.
  */
 import { badOption, withoutStop } from "../core/arguments.ts";
-import { LostEntries, notDone, QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import type { AgentId, GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { unknownMembers } from "../core/members.ts";
@@ -200,7 +200,6 @@ export class Hosting {
   fail(error: Error): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    if (error instanceof LostEntries) this.#noteLoss(error);
     this.#disk?.close();
     for (const hub of this.#hubs.values()) {
       hub.close(
@@ -355,15 +354,6 @@ export class Hosting {
       memory.noteDecided(ends);
     } catch (error) {
       this.#log.warn(`what is decided can't be noted: ${describeError(error)}`);
-    }
-  }
-
-  /** The next leader does not know what this member has acknowledged, and would let it vote. */
-  #noteLoss({ group, acknowledged }: LostEntries): void {
-    try {
-      if (group !== undefined) this.#options.memory?.noteLoss(group, acknowledged);
-    } catch (error) {
-      this.#log.error(`the loss can't be recorded, so don't start this agent again: ${describeError(error)}`);
     }
   }
 

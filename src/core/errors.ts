@@ -76,25 +76,6 @@ export function notDone(code: Code, message: string, hint: string, cause?: unkno
   return new QuorateError(code, message, { outcome: "notDone", hint, cause });
 }
 
-/** A member lacks entries that it has acknowledged: an older copy of its data was restored, or the end of its journal is damaged. */
-export class LostEntries extends QuorateError {
-  readonly acknowledged: number;
-  /** Cores don't know the name of their group, so the driver adds it. */
-  group: string | undefined;
-
-  constructor(last: number, acknowledged: number) {
-    super(
-      "DATA_CORRUPT",
-      `The journal ends at entry ${last}, but this member has acknowledged entries up to ${acknowledged}.`,
-      {
-        outcome: "unknown",
-        hint: "It must not vote with this journal. Restore its latest one (no older copy). An agent's data folder records this: if you start it as it is, the others repair it.",
-      },
-    );
-    this.acknowledged = acknowledged;
-  }
-}
-
 /** Bytes from disk or the wire are not in the expected format. The caller decides what follows from that. */
 export class MalformedError extends Error {
   override readonly name = "MalformedError";

@@ -14,7 +14,7 @@ import {
   type Refusal,
   type Role,
 } from "../core/boundary.ts";
-import { LostEntries, QuorateError } from "../core/errors.ts";
+import { QuorateError } from "../core/errors.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
 import {
   never,
@@ -271,12 +271,7 @@ export class GroupRunner implements HostedGroup, Timed {
       this.#rules?.receive(from as AgentId, message);
       return;
     }
-    try {
-      this.core.receive(from, message, this.host.now, this.#out);
-    } catch (error) {
-      if (error instanceof LostEntries) error.group = this.name;
-      throw error;
-    }
+    this.core.receive(from, message, this.host.now, this.#out);
     this.#drain();
   }
 

@@ -1,6 +1,6 @@
 /**
  * Stores what an agent knows of its groups but their journals lack: the last entry known to be committed, which a leader
- * must not replace after a restart; the kinds of their states; unfinished repairs; acknowledged entries that are lost;
+ * must not replace after a restart; the kinds of their states; unfinished repairs;
  * and why a group has stopped, which only an operator can resolve.
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -16,15 +16,12 @@ import { RepairsFile } from "./repairs-file.ts";
 
 const decidedFile = "decided.json";
 const stoppedFile = "stopped.json";
-const lostFile = "lost.json";
 
 export class GroupMemory {
   readonly kinds: KindsFile;
   readonly repairs: RepairsFile;
   readonly #decidedPath: string;
   readonly #stoppedPath: string;
-  readonly #lostPath: string;
-  readonly #lost: Map<string, number>;
   readonly #decided: Map<string, LogEnd>;
   readonly #stopped: Map<string, Contradiction>;
 
@@ -33,8 +30,6 @@ export class GroupMemory {
     this.#decidedPath = join(dataFolder, decidedFile);
     this.#stoppedPath = join(dataFolder, stoppedFile);
     this.#decided = readOrEmpty(this.#decidedPath);
-    this.#lostPath = join(dataFolder, lostFile);
-    this.#lost = readOrEmpty(this.#lostPath);
     this.kinds = new KindsFile(dataFolder);
     this.repairs = new RepairsFile(dataFolder);
     const stopped = existsSync(this.#stoppedPath) ? readJsonFile(this.#stoppedPath, "list of groups") : {};
@@ -42,11 +37,7 @@ export class GroupMemory {
   }
 
   of(group: GroupName): Remembered {
-    return {
-      decided: this.#decided.get(group),
-      acknowledged: this.#lost.get(group),
-      contradiction: this.#stopped.get(group),
-    };
+    return { decided: this.#decided.get(group), contradiction: this.#stopped.get(group) };
   }
 
   /** The last stored committed index. */
@@ -62,12 +53,6 @@ export class GroupMemory {
     renameSync(`${this.#decidedPath}.new`, this.#decidedPath);
   }
 
-  /** The record stays. It has no effect once the log reaches that index again, by a repair or with the latest journal. */
-  noteLoss(group: string, acknowledged: number): void {
-    this.#lost.set(group, acknowledged);
-    writeFileDurably(this.#lostPath, `${JSON.stringify(Object.fromEntries(this.#lost))}\n`, 0o644);
-  }
-
   stop(group: GroupName, contradiction: Contradiction): void {
     this.#stopped.set(group, contradiction);
     const text = JSON.stringify(Object.fromEntries(this.#stopped), undefined, 2);
@@ -77,5 +62,5 @@ export class GroupMemory {
 
 /** Called when an operator has chosen this agent's history as the valid one. */
 export function clearStoppedGroups(dataFolder: string): void {
-  for (const name of [stoppedFile, lostFile]) rmSync(join(dataFolder, name), { force: true });
+  rmSync(join(dataFolder, stoppedFile), { force: true });
 }

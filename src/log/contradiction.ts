@@ -19,18 +19,13 @@ import {
   type LogIndex,
   type Run,
 } from "../core/index.ts";
-import { LostEntries } from "../core/errors.ts";
 import type { Append } from "./messages.ts";
 import type { Remembered } from "./options.ts";
 import type { LogState } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
 
 /** Restores what the host remembers, before the first wake. An old copy of the journal may not have the committed entry. */
-export function applyRemembered(
-  state: LogState,
-  { decided, acknowledged = 0, contradiction }: Remembered = {},
-): void {
-  if (acknowledged > state.log.last) throw new LostEntries(state.log.last, acknowledged);
+export function applyRemembered(state: LogState, { decided, contradiction }: Remembered = {}): void {
   state.contradiction = contradiction;
   const known = contradiction?.decided ?? decided;
   if (known !== undefined && state.log.termAt(known.index) === known.term) state.commitThrough(known.index);

@@ -34,8 +34,6 @@ export type LogLimits = Pick<Limits, (typeof lowered)[number]>;
 export interface Remembered {
   /** An entry that was committed. */
   readonly decided?: LogEnd | undefined;
-  /** The member was found to lack entries that it had acknowledged, up to this one. It does not start without them (R5). */
-  readonly acknowledged?: number | undefined;
   /** Why the member had stopped; it stays stopped (R99). */
   readonly contradiction?: Contradiction | undefined;
 }

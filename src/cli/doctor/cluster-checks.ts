@@ -8,6 +8,7 @@ import {
   type AgentView,
   isRemote,
   agentsReaching,
+  newestOf,
   notReachedText,
   ownAddress,
   unlessFarAway,
@@ -206,7 +207,9 @@ function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
   const skipped = namesakes(running);
   const here = new Set(running.map(({ id }) => id).filter((id) => !skipped.has(id)));
   for (const view of running) {
-    const refusers = here.has(view.id) ? refusersOf(view, running) : [];
+    const refusers = refusersOf(view, running).filter(
+      (other) => here.has(view.id) && shareGroup([view, other], running),
+    );
     if (refusers.length === 0) continue;
     here.delete(view.id);
     skipped.add(view.id);
@@ -227,6 +230,13 @@ function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
       "Both run, and their logs say why: check the network, their keys, and their addresses in cluster.json. Right after a start this is normal for a moment.",
     );
   }
+}
+
+/** A removed agent learns of no further changes, so it may expect old keys. */
+function shareGroup(pair: readonly [AgentView, AgentView], running: readonly AgentView[]): boolean {
+  return [...pair[0].groups.keys()].some((group) =>
+    pair.every(({ id }) => takesPart({ ...newestOf(running, group)!, self: id })),
+  );
 }
 
 /** If a group has ended on all its members, nothing else shows that it exists. */

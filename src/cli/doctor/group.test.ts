@@ -129,6 +129,10 @@ describe("a founder that was created again", () => {
       [keyed(running("a"), renewed, "c"), keyed(leaderless("b"), old), keyed(empty, renewed)],
     ],
     [
+      "is ahead of a member that knows an earlier one that was added",
+      [keyed(leaderless("b", { last: 5, committed: 5 }), old, "c"), keyed(leaderless("c"), renewed, "c")],
+    ],
+    [
       "meets only the member that was away",
       [keyed(leaderless("b"), old), keyed(leaderless("c"), renewed, "c")],
     ],
@@ -150,6 +154,16 @@ describe("a founder that was created again", () => {
       keyed(running("c", { status: { ...young, role: "leader" } }), renewed),
     ];
     expect(disagreementsIn("main", forked)).toEqual([expect.stringContaining("two histories: c founded it")]);
+  });
+
+  test("is not suspected because of the key that a removed agent remembers", () => {
+    const status = { members: ["a", "c"], committed: 11 };
+    const views = [
+      keyed(running("a", { status }), renewed, "c"),
+      keyed(leaderless("b"), old),
+      keyed(running("c", { status }), renewed, "c"),
+    ];
+    expect(issuesIn(clusterFindings(views)).join()).not.toContain("another key");
   });
 
   test("is to be stopped before a member starts that may never have met the old one", () => {

@@ -39,7 +39,10 @@ export function namesakesIn(views: readonly AgentView[], group: string): Readonl
     const isForked = refusers.some((member) => leader && statusOf(member).committed > statusOf(leader).last);
     if (isAccepted && !isForked) return undefined;
     const followsNamesake = leader !== undefined && refused.includes(leader);
-    if (refusers.some((member) => wasAdded(view, member)) && !followsNamesake) return "replaced";
+    // A member that lacks this agent's decisions may have missed a replacement itself.
+    const knowsSuccessor = (member: AgentView): boolean =>
+      wasAdded(view, member) && statusOf(member).last >= status.committed;
+    if (refusers.some(knowsSuccessor) && !followsNamesake) return "replaced";
     return wasAdded(view, view) ? undefined : "secondHistory";
   };
   const found = new Map<AgentView, Namesake>();

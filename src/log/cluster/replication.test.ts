@@ -275,15 +275,6 @@ describe("how a follower handles an append", () => {
     }
   });
 
-  test("pitfall 26: R5: a member that was found to lack acknowledged entries starts only with them", () => {
-    const cluster = new TestCluster();
-    const agent = followerWith(cluster, [1, 1]);
-    cluster.crash(agent);
-    expect(() => cluster.restart(agent, undefined, { acknowledged: 3 })).toThrow("entries up to 3");
-    cluster.restart(agent, undefined, { acknowledged: 2 });
-    expect(agent.log).toHaveLength(2);
-  });
-
   test("the commit index comes from heartbeats and commit messages, but not from a past leader", () => {
     const cluster = new TestCluster();
     const agent = followerWith(cluster, [1, 2, 2]);
