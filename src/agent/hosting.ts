@@ -11,6 +11,7 @@ import { Driver } from "../driver/driver.ts";
 import { withTransfers } from "../driver/transfer-messages.ts";
 import { Journal } from "../journal/journal.ts";
 import { SnapshotStore } from "../journal/snapshots.ts";
+import { LostEntries } from "../log/following.ts";
 import { logThrift } from "../log/options.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { ReplicatedState } from "../state/replicated.ts";
@@ -200,6 +201,7 @@ export class Hosting {
   fail(error: Error): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
+    if (error instanceof LostEntries) this.#noteLoss(error);
     this.#disk?.close();
     for (const hub of this.#hubs.values()) {
       hub.close(
@@ -354,6 +356,14 @@ export class Hosting {
       memory.noteDecided(ends);
     } catch (error) {
       this.#log.warn(`what is decided can't be noted: ${describeError(error)}`);
+    }
+  }
+
+  #noteLoss({ message }: LostEntries): void {
+    try {
+      this.#options.memory?.noteLoss(message);
+    } catch (error) {
+      this.#log.error(`the loss can't be recorded, so don't start this agent again: ${describeError(error)}`);
     }
   }
 

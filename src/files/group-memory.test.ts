@@ -54,6 +54,14 @@ describe("the stored facts about groups", () => {
     },
   );
 
+  test("pitfall 26: R5: refuse a start after a loss of acknowledged entries, until an operator chooses this history", () => {
+    const folder = temporaryFolder();
+    new GroupMemory(folder).noteLoss("The journal ends too early.");
+    expect(() => new GroupMemory(folder)).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
+    clearStoppedGroups(folder);
+    expect(new GroupMemory(folder).of(main)).toEqual({});
+  });
+
   test("no longer list a group as stopped once an operator has chosen its history", () => {
     const folder = temporaryFolder();
     new GroupMemory(folder).stop(main, contradiction);

@@ -1,11 +1,12 @@
 /**
  * Stores what an agent knows of its groups but their journals lack: the last entry known to be committed, which a leader
  * must not replace after a restart; the kinds of their states; unfinished repairs;
- * and why a group has stopped, which only an operator can resolve.
+ * and why a group or the whole agent has stopped, which only an operator can resolve.
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Contradiction } from "../core/boundary.ts";
+import { notDone } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import type { LogEnd } from "../log/messages.ts";
 import type { Remembered } from "../log/options.ts";
@@ -16,17 +17,21 @@ import { RepairsFile } from "./repairs-file.ts";
 
 const decidedFile = "decided.json";
 const stoppedFile = "stopped.json";
+const lossFile = "lost-entries.txt";
 
 export class GroupMemory {
   readonly kinds: KindsFile;
   readonly repairs: RepairsFile;
   readonly #decidedPath: string;
   readonly #stoppedPath: string;
+  readonly #lossPath: string;
   readonly #decided: Map<string, LogEnd>;
   readonly #stopped: Map<string, Contradiction>;
 
-  /** Throws `DATA_CORRUPT` if the list of stopped groups can't be read. */
+  /** Throws `DATA_CORRUPT` if the list of stopped groups can't be read, and after `noteLoss`. */
   constructor(dataFolder: string) {
+    refuseAfterLoss(dataFolder);
+    this.#lossPath = join(dataFolder, lossFile);
     this.#decidedPath = join(dataFolder, decidedFile);
     this.#stoppedPath = join(dataFolder, stoppedFile);
     this.#decided = readOrEmpty(this.#decidedPath);
@@ -53,6 +58,14 @@ export class GroupMemory {
     renameSync(`${this.#decidedPath}.new`, this.#decidedPath);
   }
 
+  /**
+   * Prevents later starts. Only one leader knew that acknowledged entries are missing: the next one would let this agent vote. All
+   * groups share the journal, so all are affected. We don't repair it, because that would erase what may be the last copy.
+   */
+  noteLoss(why: string): void {
+    writeFileDurably(this.#lossPath, `${why}\n`, 0o644);
+  }
+
   stop(group: GroupName, contradiction: Contradiction): void {
     this.#stopped.set(group, contradiction);
     const text = JSON.stringify(Object.fromEntries(this.#stopped), undefined, 2);
@@ -60,7 +73,18 @@ export class GroupMemory {
   }
 }
 
+/** Throws `DATA_CORRUPT` after {@link GroupMemory.noteLoss}. */
+export function refuseAfterLoss(dataFolder: string): void {
+  const path = join(dataFolder, lossFile);
+  if (!existsSync(path)) return;
+  throw notDone(
+    "DATA_CORRUPT",
+    `${dataFolder} lacks entries that its agent has acknowledged, so it must not vote again.`,
+    `Put the folder back as it last was (no older copy), which has no ${lossFile}. Otherwise treat the agent as one whose disk is lost: docs/operations.md.`,
+  );
+}
+
 /** Called when an operator has chosen this agent's history as the valid one. */
 export function clearStoppedGroups(dataFolder: string): void {
-  rmSync(join(dataFolder, stoppedFile), { force: true });
+  for (const name of [stoppedFile, lossFile]) rmSync(join(dataFolder, name), { force: true });
 }

@@ -146,18 +146,20 @@ export function receiveCommit(state: LogState, from: AgentId, message: Commit): 
 
 /** The leader counts on entries that this agent acknowledged. If they are missing, this agent must stop. */
 export function commitMatched(state: LogState, commit: LogIndex): void {
-  if (commit > state.log.last) throw lostEntries(state.log.last, commit);
+  if (commit > state.log.last) throw new LostEntries(state.log.last, commit);
   state.commitThrough(commit);
 }
 
 /** Not a bug: an older copy of the data folder was restored, or the end of the journal is damaged. */
-function lostEntries(last: LogIndex, commit: LogIndex): QuorateError {
-  return new QuorateError(
-    "DATA_CORRUPT",
-    `The journal ends at entry ${last}, but this member has acknowledged entries up to ${commit}.`,
-    {
-      outcome: "unknown",
-      hint: "It has lost acknowledged entries and must not vote again. Restore its latest journal (no older copy), or leave it stopped.",
-    },
-  );
+export class LostEntries extends QuorateError {
+  constructor(last: LogIndex, commit: LogIndex) {
+    super(
+      "DATA_CORRUPT",
+      `The journal ends at entry ${last}, but this member has acknowledged entries up to ${commit}.`,
+      {
+        outcome: "unknown",
+        hint: "It has lost acknowledged entries and must not vote again. Restore its latest data (no older copy), or replace this member.",
+      },
+    );
+  }
 }

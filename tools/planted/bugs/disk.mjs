@@ -77,7 +77,7 @@ export const diskBugs = [
     pitfall: 24,
     bug: "a follower that lost acknowledged entries goes on",
     file: "src/log/following.ts",
-    text: "throw lostEntries(state.log.last, commit);",
+    text: "throw new LostEntries(state.log.last, commit);",
     becomes: "return;",
     unseen: "what simulated disks lose is noticed where they are read",
     test: "src/log/cluster/replication.test.ts",
@@ -180,6 +180,17 @@ export const diskBugs = [
     unseen: "simulated agents have simulated files",
     test: "src/files/durable-file.test.ts",
     title: "pitfall 25: a file is written atomically",
+  },
+  {
+    pitfall: 26,
+    bug: "a member that lost acknowledged entries votes after a restart",
+    file: "src/files/group-memory.ts",
+    text: "    refuseAfterLoss(dataFolder);\n",
+    becomes: "",
+    unseen: "no simulated disk is put back as it was",
+    test: "src/files/group-memory.test.ts",
+    title:
+      "pitfall 26: R5: refuse a start after a loss of acknowledged entries, until an operator chooses this history",
   },
   {
     pitfall: 26,
