@@ -135,7 +135,7 @@ export interface StatusReport {
   readonly failedGroups?: readonly string[];
   /** Its public key, in base64url. Absent if the report is about one group. */
   readonly key?: string;
-  /** Those of `agents` that a change of members has added, with their keys. Absent if the report is about one group. */
+  /** The ids of `agents` that a change of members has added, so not the founders. Absent if the report is about one group. */
   readonly added?: readonly string[];
 }
 

@@ -13,44 +13,60 @@ import { type AgentView, linkedAgents, newestOf, ownAddress } from "./query-agen
  */
 export type Namesake = "anew" | "replaced" | "secondHistory";
 
+/** The agents whose word counts. */
+interface Witnesses {
+  readonly statusOf: (view: AgentView) => GroupStatus;
+  /** They have a member's name, and know the group's members. */
+  readonly members: readonly AgentView[];
+  /** The members that nobody refuses. Agents with new folders accept each other, so they are not among these. */
+  readonly trusted: readonly AgentView[];
+}
+
 export function namesakesIn(views: readonly AgentView[], group: string): ReadonlyMap<AgentView, Namesake> {
+  const found = new Map<AgentView, Namesake>();
   const newest = newestOf(views, group);
-  const named = views.filter(({ id, groups }) => groups.has(group) && takesPart({ ...newest!, self: id }));
+  if (newest === undefined) return found;
+  const named = views.filter(({ id, groups }) => groups.has(group) && takesPart({ ...newest, self: id }));
   const statusOf = ({ groups }: AgentView): GroupStatus => groups.get(group)!;
   const members = named.filter((view) => statusOf(view).members.length > 0);
-  const refused = named.filter((view) => refusersOf(view, members).length > 0);
-  const trusted = members.filter((view) => !refused.includes(view));
-  const linked = members.flatMap(({ report }) => (report === undefined ? [] : linkedAgents(report)));
-  const kindOf = (view: AgentView): Namesake | undefined => {
-    const status = statusOf(view);
-    const refusers = refusersOf(view, members);
-    const isAccepted = trusted.some((member) => accepts(member, view) === true);
-    if (refusers.length === 0) {
-      // Earlier programs report no keys. A voter that has just opened the group knows no members either, but it has a link.
-      const isOut = !linked.includes(view.id) || members.some(({ id }) => id === view.id);
-      const waitsToJoin = !members.includes(view) && newest!.members.includes(view.id);
-      return waitsToJoin && isOut && !isAccepted ? "anew" : undefined;
-    }
-    // The members that refuse it have missed a replacement.
-    if (trusted.some((member) => accepts(member, view) === true && wasAdded(view, member))) return undefined;
-    if (isEmpty(status)) return "anew";
-    const leader = members.find((other) => other.id === status.leader && statusOf(other).role === "leader");
-    // The members disagree on its key. We can only tell who is right if its leader lacks what they have decided.
-    const isForked = refusers.some((member) => leader && statusOf(member).committed > statusOf(leader).last);
-    if (isAccepted && !isForked) return undefined;
-    const followsNamesake = leader !== undefined && refused.includes(leader);
-    // A member that lacks this agent's decisions may have missed a replacement itself.
-    const knowsSuccessor = (member: AgentView): boolean =>
-      wasAdded(view, member) && statusOf(member).last >= status.committed;
-    if (refusers.some(knowsSuccessor) && !followsNamesake) return "replaced";
-    return wasAdded(view, view) ? undefined : "secondHistory";
-  };
-  const found = new Map<AgentView, Namesake>();
+  const trusted = members.filter((view) => refusersOf(view, members).length === 0);
+  const witnesses = { statusOf, members, trusted };
   for (const view of named) {
-    const kind = kindOf(view);
-    if (kind !== undefined) found.set(view, kind);
+    if (refusersOf(view, members).length > 0) {
+      const kind = whyRefused(view, witnesses);
+      if (kind !== undefined) found.set(view, kind);
+    } else if (newest.members.includes(view.id) && waitsToJoin(view, witnesses)) found.set(view, "anew");
   }
   return found;
+}
+
+/** Undefined if its refusers may be the ones that are wrong. */
+function whyRefused(view: AgentView, { statusOf, members, trusted }: Witnesses): Namesake | undefined {
+  const status = statusOf(view);
+  const refusers = refusersOf(view, members);
+  const accepters = trusted.filter((member) => accepts(member, view) === true);
+  // Its refusers have missed a replacement.
+  if (accepters.some((member) => wasAdded(view, member))) return undefined;
+  if (isEmpty(status)) return "anew";
+  const leader = members.find((other) => other.id === status.leader && statusOf(other).role === "leader");
+  // If the members disagree on its key, we can only tell who is right if its leader lacks what its refusers have decided.
+  const isForked = refusers.some((member) => leader && statusOf(member).committed > statusOf(leader).last);
+  if (accepters.length > 0 && !isForked) return undefined;
+  // A member that lacks this agent's decisions may have missed a replacement itself.
+  const knowsSuccessor = (member: AgentView): boolean =>
+    wasAdded(view, member) && statusOf(member).last >= status.committed;
+  if (refusers.some(knowsSuccessor) && (leader === undefined || trusted.includes(leader))) return "replaced";
+  return wasAdded(view, view) ? undefined : "secondHistory";
+}
+
+/**
+ * Earlier programs report no keys, so we also look for a voter that knows no members. One that has just opened the group knows none
+ * either, but it has a link, and no other agent has its name.
+ */
+function waitsToJoin(view: AgentView, { members, trusted }: Witnesses): boolean {
+  if (members.includes(view) || trusted.some((member) => accepts(member, view) === true)) return false;
+  const isLinked = members.some(({ report }) => report && linkedAgents(report).includes(view.id));
+  return !isLinked || members.some(({ id }) => id === view.id);
 }
 
 export function membersMadeAnew(views: readonly AgentView[], group: string): readonly AgentView[] {
