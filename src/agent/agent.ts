@@ -14,7 +14,7 @@ import { parseAddress } from "../platform/address.ts";
 import { checkPlaces, reachedAt, type PlaceOptions, type Places } from "./agent-places.ts";
 import { AgentServer } from "./server/agent-server.ts";
 import type { StatusReport } from "../net/client-wire.ts";
-import { type AgentAddress } from "../files/cluster-file.ts";
+import { type AgentAddress, publicKeyText } from "../files/cluster-file.ts";
 import { clusterIdText, firstRulesOf } from "../files/cluster-id.ts";
 import { systemClock } from "../platform/clock.ts";
 import { unusable } from "../files/access.ts";
@@ -530,5 +530,5 @@ function withTuning(group: GroupOptions, defaults: GroupTuning): GroupOptions {
 }
 
 function keyField(key: Uint8Array | undefined): { readonly key?: string } {
-  return key === undefined ? {} : { key: Buffer.from(key).toString("base64url") };
+  return key === undefined ? {} : { key: publicKeyText(key) };
 }

@@ -73,6 +73,10 @@ export function keysIn({ agents }: Pick<ClusterFile, "agents">): ReadonlyMap<str
   return keys.length === 0 ? undefined : new Map(keys);
 }
 
+export function publicKeyText(key: Uint8Array): string {
+  return Buffer.from(key).toString("base64url");
+}
+
 /** Decodes base64url. Throws `RangeError`. */
 export function publicKeyFrom(text: string): Uint8Array {
   const key = new Uint8Array(Buffer.from(text, "base64url"));

@@ -10,7 +10,7 @@ import { agentId, type AgentId } from "../core/ids.ts";
 import { beginJournal, hasSegment, journalMissing } from "../journal/begin.ts";
 import { allowed, isPresent, unusable } from "./access.ts";
 import { checksum } from "../platform/checksum.ts";
-import { checkFormat, corrupt, publicKeyFrom, readJsonFile } from "./cluster-file.ts";
+import { checkFormat, corrupt, publicKeyFrom, publicKeyText, readJsonFile } from "./cluster-file.ts";
 import { clusterIdFrom, clusterIdText, firstRulesOf, newClusterId } from "./cluster-id.ts";
 import { rawPublicKey, type Signer, signerOf } from "../platform/cryptography.ts";
 import { rejectCopyInUse } from "./copied-folder.ts";
@@ -95,7 +95,7 @@ function writeIdentity(path: string, identity: Identity): void {
     agent: identity.agent,
     cluster: clusterIdText(identity.cluster),
     journal: Buffer.from(identity.journal).toString("hex"),
-    publicKey: Buffer.from(identity.publicKey).toString("base64url"),
+    publicKey: publicKeyText(identity.publicKey),
   };
   writeFileDurably(join(path, files.identity), `${JSON.stringify(value, undefined, 2)}\n`, 0o644);
 }

@@ -15,7 +15,7 @@ import { emptyBytes, equalBytes } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { type AgentId, groupDefault, type GroupName, type LogIndex } from "../core/ids.ts";
 import { allMembers, type Members } from "../core/members.ts";
-import { checkFormat, corrupt, readJsonFile } from "./cluster-file.ts";
+import { checkFormat, corrupt, publicKeyText, readJsonFile } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
 
 const fileName = "peers.json";
@@ -196,7 +196,7 @@ export class PeerKeys {
   }
 
   #write(): void {
-    const keys = Object.fromEntries([...this.#firstKeys].map(([id, key]) => [id, textOf(key)]));
+    const keys = Object.fromEntries([...this.#firstKeys].map(([id, key]) => [id, publicKeyText(key)]));
     const groups = Object.fromEntries([...this.#groups].map(([name, group]) => [name, written(group)]));
     writeFileDurably(this.#path, `${JSON.stringify({ format, keys, groups }, undefined, 2)}\n`, 0o644);
     this.#isStale = false;
@@ -265,7 +265,7 @@ interface WrittenGroup {
 }
 
 function written({ index, members, learners }: KnownGroup): WrittenGroup {
-  const entries = [...members].map(([id, key]) => [id, key === undefined ? null : textOf(key)]);
+  const entries = [...members].map(([id, key]) => [id, key === undefined ? null : publicKeyText(key)]);
   return {
     index,
     members: Object.fromEntries(entries) as WrittenGroup["members"],
@@ -280,7 +280,6 @@ function read({ index, members, learners = [] }: WrittenGroup): KnownGroup {
   return { index, members: new Map(entries), learners: [...learners] };
 }
 
-const textOf = (key: Uint8Array): string => Buffer.from(key).toString("base64url");
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64url"));
 
 function areSame(before: KnownGroup["members"], now: KnownGroup["members"]): boolean {

@@ -23,6 +23,7 @@ import {
   keysIn,
   readClusterFile,
   writeClusterFile,
+  publicKeyText,
 } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
 import { allowed, isLinkToFolder, isPresent } from "../../files/access.ts";
@@ -265,9 +266,7 @@ export async function createClusterFolder(
     writeFileDurably(join(temporary, ignoreFile.name), ignoreFile.text, 0o644);
     const known = agents.map((agent): AgentAddress => {
       const { publicKey } = createDataFolder(join(temporary, agent.id), { agent: agent.id, cluster });
-      return choice.mechanism === "pbft"
-        ? { ...agent, publicKey: Buffer.from(publicKey).toString("base64url") }
-        : agent;
+      return choice.mechanism === "pbft" ? { ...agent, publicKey: publicKeyText(publicKey) } : agent;
     });
     const file = { cluster, agents: known, ...choice };
     for (const { id } of agents) {
