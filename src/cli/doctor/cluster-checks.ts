@@ -41,9 +41,14 @@ export function clusterFindings(
   }
   findMissing(found, views, running);
   findOtherClusters(found, running);
-  findCopies(found, running);
+  const namesakes = namesakeIds(running);
+  findCopies(
+    found,
+    running.filter(({ id }) => !namesakes.has(id)),
+  );
   compareVersions(found, running);
-  findBrokenLinks(found, running);
+  const refused = findRefusedKeys(found, running, namesakes);
+  findBrokenLinks(found, running, new Set([...namesakes, ...refused]));
   findFailedGroups(found, running);
   findSilentGroups(found, running);
   compareClocks(found, running);
@@ -152,9 +157,7 @@ function findOtherClusters(found: Findings, running: readonly AgentView[]): void
 
 /** Agents that run twice. */
 function findCopies(found: Findings, running: readonly AgentView[]): void {
-  const skipped = namesakes(running);
-  const others = running.filter(({ id }) => !skipped.has(id));
-  for (const those of grouped(others, ({ id, report }) => `${id} ${report?.cluster}`).values()) {
+  for (const those of grouped(running, ({ id, report }) => `${id} ${report?.cluster}`).values()) {
     if (those.length < 2) continue;
     found.problem(
       `${those[0]?.id} runs more than once: at ${those.map(ownAddress).join(", ")}`,
@@ -164,7 +167,7 @@ function findCopies(found: Findings, running: readonly AgentView[]): void {
 }
 
 /** Agents with a member's name and another data folder. We skip them, because the findings of their groups report them. */
-function namesakes(running: readonly AgentView[]): Set<string> {
+function namesakeIds(running: readonly AgentView[]): ReadonlySet<string> {
   const groups = new Set(running.flatMap((view) => [...view.groups.keys()]));
   return new Set([...groups].flatMap((group) => [...namesakesIn(running, group).keys()]).map(({ id }) => id));
 }
@@ -202,22 +205,30 @@ function groupsWithLoggedRules(
   return [...new Set(ahead.map(({ group }) => group))];
 }
 
-/** Links that are down although both ends answer. */
-function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
-  const skipped = namesakes(running);
-  const here = new Set(running.map(({ id }) => id).filter((id) => !skipped.has(id)));
+/** Members that are refused for their keys, although they are not known to be namesakes. Returns their ids. */
+function findRefusedKeys(
+  found: Findings,
+  running: readonly AgentView[],
+  namesakes: ReadonlySet<string>,
+): ReadonlySet<string> {
+  const refused = new Set<string>();
   for (const view of running) {
-    const refusers = refusersOf(view, running).filter(
-      (other) => here.has(view.id) && shareGroup([view, other], running),
-    );
+    const { id } = view;
+    if (namesakes.has(id) || refused.has(id)) continue;
+    const refusers = refusersOf(view, running).filter((other) => shareGroup([view, other], running));
     if (refusers.length === 0) continue;
-    here.delete(view.id);
-    skipped.add(view.id);
+    refused.add(id);
     found.problem(
-      `${view.id} has another key than before, so it is refused by ${names(refusers)}`,
-      `If its data folder was made anew, stop it: it has forgotten its promises. Treat it as an agent whose disk is lost: docs/operations.md. If it has replaced another ${view.id}, this ends once they reach a member that knows that.`,
+      `${id} has another key than before, so it is refused by ${names(refusers)}`,
+      `If its data folder was made anew, stop it: it has forgotten its promises. Treat it as an agent whose disk is lost: docs/operations.md. If it has replaced another ${id}, this ends once they reach a member that knows that.`,
     );
   }
+  return refused;
+}
+
+/** Links that are down although both ends answer. `skipped`: agents whose missing links are explained already. */
+function findBrokenLinks(found: Findings, running: readonly AgentView[], skipped: ReadonlySet<string>): void {
+  const here = new Set(running.map(({ id }) => id).filter((id) => !skipped.has(id)));
   const broken = running.flatMap(({ id, report }) =>
     (report?.links ?? [])
       .filter((link) => !link.up && here.has(id) && here.has(link.id) && id < link.id)
