@@ -17,8 +17,9 @@ const silentMs = 2000;
 /** `--ttl`. We check its minimum here, because the library would answer in its own terms: `ttlMs`, and bare numbers. */
 export function ttlOption(summary: string, byDefault: string): Option {
   return timeOption("--ttl <time>", summary, byDefault).argParser((text) => {
-    if (timeMs(text) < ttlMsMin) throw badOption(`--ttl is ${text}.`, `Give at least ${ttlMsMin}ms.`);
-    return timeMs(text);
+    const ttlMs = timeMs(text);
+    if (ttlMs < ttlMsMin) throw badOption(`--ttl is ${text}.`, `Give at least ${ttlMsMin}ms.`);
+    return ttlMs;
   });
 }
 
