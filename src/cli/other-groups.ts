@@ -7,7 +7,7 @@ import {
   newestOf,
   queryAgents,
 } from "../client/diagnosis/query-agents.ts";
-import { membersMadeAnew } from "../client/diagnosis/namesakes.ts";
+import { namesakesOfKind } from "../client/diagnosis/namesakes.ts";
 import { groupDefault } from "../core/ids.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import { type GroupStatus, takesPart } from "../net/gateway.ts";
@@ -68,7 +68,7 @@ function requireReady(
     const hint = `Its program has to open the group first, with \`joining: true\`. \`quorate agent\` hosts only ${groupDefault}.`;
     throw refusal("GROUP_MISMATCH", `${id} does not host the group ${group}.`, hint);
   }
-  const keeping = others.filter((name) => membersMadeAnew(views, name).includes(newcomer));
+  const keeping = others.filter((name) => namesakesOfKind("anew", views, name).includes(newcomer));
   if (keeping.length === 0) return;
   throw refusal(
     "DENIED",

@@ -2,10 +2,10 @@
  * Finds agents that have a member's name, but not its data folder. Each folder has its own key, and agents report the keys that they
  * expect. They know a founder by the first key that it showed them, and a later member by the key that it was added with.
  */
-import { groupDefault, groupOption } from "../../core/ids.ts";
+import { groupOption } from "../../core/ids.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import { names } from "./findings.ts";
-import { type AgentView, linkedAgents, newestOf, ownAddress } from "./query-agents.ts";
+import { accepts, type AgentView, linkedAgents, newestOf, ownAddress } from "./query-agents.ts";
 
 /**
  * `anew`: its folder is empty. `replaced`: it has the folder of an earlier member of that name. `secondHistory`: its folder is new, and it
@@ -69,19 +69,17 @@ function waitsToJoin(view: AgentView, { members, trusted }: Witnesses): boolean 
   return !isLinked || members.some(({ id }) => id === view.id);
 }
 
-export function membersMadeAnew(views: readonly AgentView[], group: string): readonly AgentView[] {
-  return [...namesakesIn(views, group)].flatMap(([view, kind]) => (kind === "anew" ? [view] : []));
+export function namesakesOfKind(
+  wanted: Namesake,
+  views: readonly AgentView[],
+  group: string,
+): readonly AgentView[] {
+  return [...namesakesIn(views, group)].flatMap(([view, kind]) => (kind === wanted ? [view] : []));
 }
 
 /** The agents that expect another key under this one's name. */
 export function refusersOf(view: AgentView, views: readonly AgentView[]): readonly AgentView[] {
   return views.filter((other) => accepts(other, view) === false);
-}
-
-/** Undefined if the member knows no key for that name, or one of the two runs a program that reports none. */
-function accepts(member: AgentView, { id, report }: AgentView): boolean | undefined {
-  const expected = member.report?.links?.find((link) => link.id === id)?.key;
-  return expected === undefined || report?.key === undefined ? undefined : expected === report.key;
 }
 
 /** Whether `by` knows of a change of members that added an agent of this name. */
@@ -98,7 +96,7 @@ function isEmpty({ last, base, term, loggedMs }: GroupStatus): boolean {
 export function aboutNamesake(
   view: AgentView,
   views: readonly AgentView[],
-  group: string = groupDefault,
+  group: string,
 ): readonly [what: string, toDo: string] | undefined {
   const { id } = view;
   const kind = namesakesIn(views, group).get(view);
@@ -118,9 +116,7 @@ export function aboutNamesake(
 
 /** If a quorum of the founders was created again, they elect a leader and begin with an empty log. Says how, or undefined. */
 export function secondFounding(views: readonly AgentView[], group: string): string | undefined {
-  const founders = [...namesakesIn(views, group)].flatMap(([view, kind]) =>
-    kind === "secondHistory" ? [view] : [],
-  );
+  const founders = namesakesOfKind("secondHistory", views, group);
   if (founders.length === 0) return undefined;
   const earlier = new Set(founders.flatMap((view) => refusersOf(view, views)));
   return `${names(founders)} founded it again with ${founders.length === 1 ? "a new data folder" : "new data folders"}; the earlier history is at ${names([...earlier])}`;

@@ -91,11 +91,10 @@ async function queryTransitively(
   const found = new Map<string, AgentView>();
   const tried = new Set<string>();
   /** `by` names the agent at this address. If it expects another key there, we have only found a namesake. */
-  const isSettled = (id: string, address: string, by: StatusReport | undefined): boolean => {
+  const isSettled = (id: string, address: string, by: AgentView): boolean => {
     const before = found.get(id);
     if (before?.report === undefined) return before?.isLocal === true;
-    const { key } = before.report;
-    return ownAddress(before) === address || (by?.links?.find((link) => link.id === id)?.key ?? key) === key;
+    return ownAddress(before) === address || accepts(by, before) !== false;
   };
   let next = places;
   while (next.length > 0) {
@@ -110,13 +109,14 @@ async function queryTransitively(
         found.set(ownAddress(view) === ownAddress(before) ? view.id : `${view.id} ${ownAddress(view)}`, view);
     }
     const further = new Map<string, AgentPlace>();
-    for (const { report, groups } of asked) {
+    for (const by of asked) {
+      const { report, groups } = by;
       const members = membersIn([...groups.values()]);
       // It does not know the members of a group that it waits to join, so any agent may be one.
       const mayBeAny = group === allGroups && [...groups.values()].some((one) => one.members.length === 0);
       const listedBy = report?.cluster === undefined ? undefined : clusterIdFrom(report.cluster);
       for (const { id, address } of report?.agents ?? []) {
-        if (!(mayBeAny || members.has(id)) || isSettled(id, address, report) || tried.has(`${id} ${address}`))
+        if (!(mayBeAny || members.has(id)) || isSettled(id, address, by) || tried.has(`${id} ${address}`))
           continue;
         further.set(`${id} ${address}`, { ...remotePlace(id, address, places[0]?.credentials), listedBy });
       }
@@ -282,6 +282,12 @@ export function agentsReaching(id: string, views: readonly AgentView[]): readonl
   return views
     .filter(({ isLocal, report }) => !isLocal && report !== undefined && linkedAgents(report).includes(id))
     .map((view) => view.id);
+}
+
+/** Whether the member expects this agent's key. Undefined if it knows no key for that name, or one of the two runs a program that reports none. */
+export function accepts(member: AgentView, { id, report }: AgentView): boolean | undefined {
+  const expected = member.report?.links?.find((link) => link.id === id)?.key;
+  return expected === undefined || report?.key === undefined ? undefined : expected === report.key;
 }
 
 /** Where the agent says that it listens. It may have moved since its cluster file was written. */

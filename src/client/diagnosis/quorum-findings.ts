@@ -6,7 +6,7 @@ import type { GroupStatus } from "../../net/gateway.ts";
 import { count, counted } from "../../platform/numbers.ts";
 import type { Findings } from "./findings.ts";
 import { type AgentView, agentsReaching, isRunning, type KnownLeader, mayRunUnseen } from "./query-agents.ts";
-import { membersMadeAnew } from "./namesakes.ts";
+import { namesakesOfKind } from "./namesakes.ts";
 
 const theyRun = "They run: see the other findings about them";
 
@@ -109,7 +109,7 @@ function withoutQuorum(
 ): string {
   const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
   if (allRun(missing, late)) return `They run, but did not tell their status in time. ${whyNoStatus}`;
-  const anew = membersMadeAnew(views, group).map(({ id }) => id);
+  const anew = namesakesOfKind("anew", views, group).map(({ id }) => id);
   const isDamaged = (id: string): boolean =>
     !allRun([id], views) && views.some((view) => view.id === id && view.note !== "");
   const damaged = missing.filter((id) => anew.includes(id) || isDamaged(id));
