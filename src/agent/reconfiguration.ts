@@ -2,6 +2,7 @@
 import { ClientPool } from "../client/client-pool.ts";
 import { orderAt } from "../client/order-at.ts";
 import type { Address, GroupName } from "../core/ids.ts";
+import type { DataFolder } from "../files/data-folder.ts";
 import type { RepairsFile } from "../files/repairs-file.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { askForKeys, type Asker } from "../net/identify-peer.ts";
@@ -17,12 +18,14 @@ const forwardMsMax = 1000;
 
 interface ReconfigurationOptions {
   readonly asker: Asker;
+  readonly folder: DataFolder;
   readonly logger: Logger;
   readonly join: readonly HostPort[];
 }
 
 export class Reconfiguration {
   readonly #asker: Asker;
+  readonly #publicKey: Uint8Array;
   readonly #peers: Peers;
   readonly #logger: Logger;
   readonly #seeds: readonly string[];
@@ -34,10 +37,11 @@ export class Reconfiguration {
   /** Where others reach this agent. Empty before `start`. */
   #address = "";
 
-  constructor({ asker, logger, join }: ReconfigurationOptions, peers: Peers, file: RepairsFile) {
+  constructor({ asker, folder, logger, join }: ReconfigurationOptions, peers: Peers, file: RepairsFile) {
     this.#seeds = join.map((at) => formatAddress(at));
     this.#file = file;
     this.#asker = asker;
+    this.#publicKey = folder.identity.publicKey;
     this.#peers = peers;
     this.#logger = logger;
   }
@@ -89,6 +93,8 @@ export class Reconfiguration {
     const repair = new Repair({
       ...this.#asker,
       address: () => this.#address,
+      publicKey: this.#publicKey,
+      refuses: (peer, key) => this.#peers.keys.objection(peer, key) !== undefined,
       group,
       peers,
       file: this.#file,

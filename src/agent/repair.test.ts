@@ -16,6 +16,8 @@ test("an agent that reaches no other member says so", async () => {
     cluster: newClusterId(),
     group: groupName("main"),
     address: () => "",
+    publicKey: new Uint8Array(32),
+    refuses: () => false,
     peers: () => [address],
     file: new GroupMemory(temporaryFolder()).repairs,
     logger: { ...silentLogger, warn },

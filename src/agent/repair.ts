@@ -3,13 +3,16 @@
  * others remove it from the group, which voids those promises once it is committed. Then it starts empty, rejoins as a learner,
  * and gets its former part back when it has caught up.
  */
-import type { Address, GroupName, LogIndex, Term } from "../core/ids.ts";
+import type { Address, AgentId, GroupName, LogIndex, Term } from "../core/ids.ts";
 import type { MemberChange } from "../core/members.ts";
 import type { Part, RepairsFile } from "../files/repairs-file.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { BackOff } from "../platform/back-off.ts";
 import { ClientPool } from "../client/client-pool.ts";
-import type { Cancel, Gateway, GroupStatus } from "../net/gateway.ts";
+import type { RemoteGateway } from "../client/remote-gateway.ts";
+import { publicKeyFrom, publicKeyText } from "../files/cluster-file.ts";
+import type { StatusReport } from "../net/client-wire.ts";
+import type { Cancel, GroupStatus } from "../net/gateway.ts";
 import type { Logger } from "../platform/logger.ts";
 import { MemberOrder, type MemberOrderStep } from "../client/member-order.ts";
 import type { Asker } from "../net/identify-peer.ts";
@@ -18,6 +21,10 @@ import { clientNameOf } from "./client-guard.ts";
 export interface RepairOptions extends Asker {
   /** This agent's address. */
   readonly address: () => string;
+  /** That of this agent's data folder. */
+  readonly publicKey: Uint8Array;
+  /** Whether this agent knows that peer by another key. */
+  readonly refuses: (peer: AgentId, key: Uint8Array) => boolean;
   readonly group: GroupName;
   /** Where the others listen. At least one. */
   readonly peers: () => readonly string[];
@@ -28,7 +35,7 @@ export interface RepairOptions extends Asker {
    * already has.
    */
   readonly out?: (removedAt: LogEnd) => void;
-  /** Called once the member has its part again. */
+  /** Called once the member has its part again, or another agent has its name. */
   readonly done: () => void;
 }
 
@@ -44,10 +51,10 @@ const unansweredMs = 5000;
 export class Repair {
   readonly #options: RepairOptions;
   readonly #pool: ClientPool;
-  readonly #gateway: Gateway;
+  readonly #gateway: RemoteGateway;
   readonly #backOff = new BackOff();
   #cancel: Cancel | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
   #complaint = "";
   #closed = false;
 
@@ -82,30 +89,15 @@ export class Repair {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    clearTimeout(this.#retry);
+    clearTimeout(this.#timer);
     this.#cancel?.();
     this.#pool.close();
   }
 
   /** Asks the leader for our part, because our own log is unreadable and that of a follower may be old. */
   #notePart(ifUnknown: Part, then: () => void): void {
-    const { self, group, file, logger } = this.#options;
-    this.#retry = setTimeout(() => {
-      const problem = this.#gateway.problem()?.message ?? "";
-      logger.warn(
-        `${group}: this agent reaches no member that could repair it. If addresses have changed, start it with --join. ${problem}`,
-      );
-    }, unansweredMs);
-    this.#cancel = this.#gateway.refreshStatus((result) => {
-      clearTimeout(this.#retry);
-      if (this.#closed) return;
-      if (result.kind !== "status" || result.status.role !== "leader") {
-        if (result.kind === "status" && result.status.leader === undefined)
-          this.#complain({ kind: "again", refusal: { kind: "notLeader" } });
-        this.#retry = setTimeout(() => this.#notePart(ifUnknown, then), this.#backOff.next());
-        return;
-      }
-      const { members, next = members, learners } = result.status;
+    const { self, group, file } = this.#options;
+    this.#findLeader(({ members, next = members, learners }) => {
       const part = next.includes(self) ? "voter" : learners.includes(self) ? "learner" : undefined;
       // An interrupted repair may have removed us already.
       file.note(group, part ?? file.partIn(group) ?? ifUnknown);
@@ -140,24 +132,88 @@ export class Repair {
     const attempt = (): void => {
       this.#cancel = order.attempt((step) => {
         if (this.#closed) return;
-        if (step.kind === "decided") {
-          this.#backOff.reset();
-          then(step.seen);
-          return;
-        }
-        this.#complain(step);
-        this.#retry = setTimeout(attempt, this.#backOff.next());
+        if (step.kind !== "decided") return this.#retryLater(whyNot(step), () => this.#findLeader(attempt));
+        this.#backOff.reset();
+        then(step.seen);
       });
     };
-    attempt();
+    this.#findLeader(attempt);
+  }
+
+  /** Precedes every order, because orders go by name: a leader must have the folder that we know, and know ours (R106). */
+  #findLeader(then: (status: GroupStatus) => void): void {
+    const { group, logger } = this.#options;
+    const again = (why?: string): void => this.#retryLater(why, () => this.#findLeader(then));
+    this.#timer = setTimeout(() => {
+      const problem = this.#gateway.problem()?.message ?? "";
+      logger.warn(
+        `${group}: this agent reaches no member that could repair it. If addresses have changed, start it with --join. ${problem}`,
+      );
+    }, unansweredMs);
+    this.#cancel = this.#gateway.refreshStatus((result) => {
+      clearTimeout(this.#timer);
+      if (this.#closed) return;
+      if (result.kind !== "status") return again();
+      const { status } = result;
+      if (status.role !== "leader") return again(status.leader === undefined ? noLeader : undefined);
+      this.#cancel = this.#gateway.askAgentReport((report) => {
+        if (this.#closed) return;
+        if (report === undefined) again();
+        // We keep asking: the group may have replaced that member while we were away, and `Inquiry` finds that out.
+        else if (this.#refuses(report)) again(unknownLeader(report.agent));
+        else if (this.#isRefusedBy(report)) this.#giveUp();
+        else then(status);
+      });
+    });
+  }
+
+  /** Earlier programs report no keys. */
+  #refuses({ agent, key }: StatusReport): boolean {
+    const { self, refuses } = this.#options;
+    return agent !== self && key !== undefined && refuses(agent as AgentId, publicKeyFrom(key));
+  }
+
+  #isRefusedBy({ agent, key, links }: StatusReport): boolean {
+    const { self, publicKey } = this.#options;
+    const expected = agent === self ? key : links?.find(({ id }) => id === self)?.key;
+    return expected !== undefined && expected !== publicKeyText(publicKey);
+  }
+
+  /** We don't wait, because we would take the name as soon as it is free, even during the other agent's own repair. */
+  #giveUp(): void {
+    const { self, group, logger, done } = this.#options;
+    logger.error(
+      `${group}: the group has another ${self}, with another data folder, so this one is not repaired. Stop it, and run \`quorate doctor\`.`,
+    );
+    this.close();
+    done();
   }
 
   /** Logs a reason once, however often it repeats. */
-  #complain(step: Exclude<MemberOrderStep, { readonly kind: "decided" }>): void {
-    const whys = { tooOld: "their program is too old", denied: "they don't know it as an agent" };
-    const why = step.kind === "again" ? (step.refusal?.kind ?? "") : whys[step.kind];
-    if (why === "" || why === "busy" || why === this.#complaint) return;
-    this.#complaint = why;
-    this.#options.logger.warn(`${this.#options.group}: the others can't repair this agent yet (${why})`);
+  #retryLater(why: string | undefined, task: () => void): void {
+    const { group, logger } = this.#options;
+    if (why !== undefined && why !== this.#complaint) {
+      this.#complaint = why;
+      logger.warn(`${group}: the others can't repair this agent yet: ${why}`);
+    }
+    this.#timer = setTimeout(task, this.#backOff.next());
   }
+}
+
+const noLeader = "they have no leader, and need a quorum without this agent to elect one";
+
+function unknownLeader(id: string): string {
+  return `the ${id} that leads has another data folder than the one that this agent knows. If that lasts, the group may have two histories: see docs/operations.md`;
+}
+
+/** Undefined while the change is under way. */
+function whyNot(step: Exclude<MemberOrderStep, { readonly kind: "decided" }>): string | undefined {
+  if (step.kind === "tooOld") return "their program is too old";
+  if (step.kind === "denied") return "they don't know it as an agent";
+  const { refusal } = step;
+  // If they have no leader, the next attempt says so.
+  if (refusal === undefined || refusal.kind === "busy" || refusal.kind === "notLeader") return undefined;
+  return refusal.kind === "notReady"
+    ? `the leader does not reach ${refusal.agents.join(", ")}, or that program is too old`
+    : `the leader refuses (${refusal.kind === "badChange" ? refusal.fault : refusal.kind})`;
 }

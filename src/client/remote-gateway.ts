@@ -171,6 +171,14 @@ export class RemoteGateway extends AskingGateway {
     });
   }
 
+  /** Asks the agent in use for the report that is about no group, which has the keys. Undefined if we lose that agent. */
+  askAgentReport(done: (report: StatusReport | undefined) => void): Cancel {
+    const { link } = this.#search;
+    if (link !== undefined) return link.ask("status", "", false, done);
+    const immediate = setImmediate(() => done(undefined));
+    return () => clearImmediate(immediate);
+  }
+
   now(done: (result: NowResult) => void): Cancel {
     return this.query(anyQuestion, "linearizable", (result) => {
       done(result.kind === "reply" ? { kind: "now", index: answerIndex(result.bytes) } : { kind: "lost" });

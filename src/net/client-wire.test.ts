@@ -245,6 +245,7 @@ describe("what is malformed is refused", () => {
     ["a piece without a checksum", () => readAnswer("backupPiece", Uint8Array.of(0, 1), Uint8Array.of(1))],
     ["a status that is no object", () => decode(wire.statusReport, Buffer.from("7"))],
     ["a status without agents", () => decode(wire.statusReport, Buffer.from("{}"))],
+    ["a status with a short key", () => decode(wire.statusReport, Buffer.from('{"agents":[],"key":"AA"}'))],
     ["a status with a null agent", () => decode(wire.statusReport, Buffer.from('{"agents":[null]}'))],
     [
       "a status with an invalid agent name",

@@ -157,7 +157,9 @@ export const statusReport: Layout<StatusReport> = {
       throw new MalformedError("a status has no list of agents");
     if (!value["agents"].every(isAgent))
       throw new MalformedError("a status names an agent without an id or an address");
-    const { cluster } = value;
+    const { cluster, key } = value;
+    if (key !== undefined && !(typeof key === "string" && /^[\w-]{43}$/.test(key)))
+      throw new MalformedError("a public key is 43 characters of base64url");
     if (cluster !== undefined) clusterIdFrom(typeof cluster === "string" ? cluster : "");
     return value as unknown as StatusReport;
   },

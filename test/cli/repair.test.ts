@@ -2,32 +2,13 @@
  * Goal: the other members repair a member whose journal is damaged, and it never votes with what is left of it. Method: real agents; a bit is
  * flipped in the journal of a stopped one.
  */
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
+import { rot } from "../support/rot.ts";
 import { freePort } from "../support/runtime.ts";
 import { Workplace, allGone, steady, type Running } from "./harness.ts";
-
-const sectorBytes = 4096;
-
-/** Flips a bit in a block in the middle of the journal. Blocks start at sector boundaries with a magic number. */
-function rot(journal: string): void {
-  for (const name of readdirSync(journal).toSorted().toReversed()) {
-    const path = join(journal, name);
-    const bytes = readFileSync(path);
-    const blocks: number[] = [];
-    for (let at = sectorBytes; at < bytes.length; at += sectorBytes) {
-      if (bytes.toString("latin1", at, at + 4) === "QJBK") blocks.push(at);
-    }
-    if (blocks.length < 5) continue;
-    const at = (blocks[Math.floor(blocks.length / 2)] ?? 0) + 60;
-    bytes[at] = (bytes[at] ?? 0) ^ 8;
-    writeFileSync(path, bytes);
-    return;
-  }
-  throw new Error("the journal has too few blocks");
-}
 
 /** Starts three agents that keep their leader, in the folders that `up` would use. Returns their process ids. */
 async function steadyAgents(place: Workplace): Promise<number[]> {

@@ -3,7 +3,7 @@
  * and no other agent is accepted under its name. Method: real agents and sockets in this process; one is closed before the removal and
  * started after the return.
  */
-import { rmSync } from "node:fs";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { AgentRuntime } from "../../src/agent/agent.ts";
@@ -11,6 +11,7 @@ import { newClusterId } from "../../src/files/cluster-id.ts";
 import { createDataFolder } from "../../src/files/data-folder.ts";
 import { connect, map } from "../../src/index.ts";
 import { mapMachine } from "../../src/state/index.ts";
+import { rot } from "../support/rot.ts";
 import { freePort, Notes, temporaryFolder, until } from "../support/runtime.ts";
 
 // With three, no member could be removed while another one is away.
@@ -37,24 +38,50 @@ class Cluster {
     return agent;
   }
 
+  folderOf(id: Id): string {
+    return join(this.#parent, id);
+  }
+
   makeFolder(id: Id): void {
-    rmSync(join(this.#parent, id), { recursive: true, force: true });
-    createDataFolder(join(this.#parent, id), { agent: id, cluster: this.#id });
+    rmSync(this.folderOf(id), { recursive: true, force: true });
+    createDataFolder(this.folderOf(id), { agent: id, cluster: this.#id });
   }
 
   async run(id: Id, joining = false): Promise<void> {
+    this.#running.set(id, await this.runAt(id, this.folderOf(id), this.addressOf(id), joining));
+  }
+
+  async runAt(id: Id, dataDir: string, listen: string, joining = false): Promise<AgentRuntime> {
     const main = { name: "main", mechanism: "raft", members: ids, joining, machines: { map: mapMachine() } };
     const agent = await AgentRuntime.start({
       id,
-      dataDir: join(this.#parent, id),
-      listen: this.addressOf(id),
+      dataDir,
+      listen,
       peers: ids.map((peer) => ({ id: peer, address: this.addressOf(peer) })),
       // Keeps hardly any log, so that a member that was away needs a snapshot; and long election timeouts prevent elections on a busy machine.
       groups: [{ ...main, snapshotLogBytes: 4096, logHeldBytes: 4096, electionTimeoutMs: [800, 1600] }],
       logger: this.notes,
     });
-    this.#running.set(id, agent);
     onTestFinished(async () => agent.close());
+    return agent;
+  }
+
+  /** Lets the agent store some entries, stops it, and damages its journal. */
+  async damage(id: Id): Promise<void> {
+    const group = await this.client();
+    for (let at = 0; at < 8; at++) {
+      const index = await group.state.map.put("k", "before");
+      await until(() => this.agent(id).hub("main")!.appliedIndex >= index, "it has the entry");
+    }
+    await this.agent(id).close();
+    rot(join(this.folderOf(id), "journal"));
+  }
+
+  /** Resolves to the first of these texts that an agent logs. */
+  async firstOf(...texts: string[]): Promise<string> {
+    const logged = (): string | undefined => texts.find((text) => this.notes.count(text) > 0);
+    await until(() => logged() !== undefined, texts.join(", or "), 30_000);
+    return logged()!;
   }
 
   addressOf(id: Id): string {
@@ -132,5 +159,58 @@ describe("a member that has come back with a new disk", { timeout: 60_000 }, () 
     await group.transferLeadership("agent_2");
     await cluster.replaceDisk("agent_3");
     expect(cluster.isLinked("agent_3", "agent_2")).toBe(true);
+  });
+});
+
+describe("the repair of a damaged journal", { timeout: 60_000 }, () => {
+  const [emptied, repaired] = ["rejoins with an empty log", "repaired; this agent"];
+  const replaced = "the group has another agent_2";
+
+  test.each(["agent_1", "agent_2"] as const)(
+    "R106: an old folder leaves its successor in the group, while %s leads",
+    async (leader) => {
+      const cluster = await new Cluster().start();
+      await cluster.damage("agent_2");
+      const old = join(temporaryFolder(), "old");
+      cpSync(cluster.folderOf("agent_2"), old, { recursive: true });
+      await cluster.replaceDisk("agent_2");
+      await (await cluster.client()).transferLeadership(leader);
+
+      await cluster.runAt("agent_2", old, "127.0.0.1:0");
+      expect(await cluster.firstOf(emptied, replaced)).toBe(replaced);
+      expect(cluster.agent(leader).hub("main")!.status()!.members).toContain("agent_2");
+    },
+  );
+
+  test("R106: an interrupted repair does not take over the address of a successor", async () => {
+    const cluster = await new Cluster().start();
+    await cluster.replaceDisk("agent_2");
+    const old = join(temporaryFolder(), "old");
+    createDataFolder(old, { agent: "agent_2", cluster: cluster.agent("agent_1").cluster });
+    writeFileSync(join(old, "repairs.json"), JSON.stringify({ main: "voter" }));
+    await cluster.runAt("agent_2", old, "127.0.0.1:0", true);
+    expect(await cluster.firstOf(repaired, replaced)).toBe(replaced);
+  });
+
+  test("R106: an agent keeps its journal if the leader is of a second history", async () => {
+    const cluster = await new Cluster().start();
+    const others = ids.filter((id) => id !== "agent_2");
+    await until(() => others.every((id) => cluster.isLinked("agent_2", id)), "it has met all founders");
+    await cluster.damage("agent_2");
+    await Promise.all(others.map(async (id) => cluster.agent(id).close()));
+    for (const id of others) cluster.makeFolder(id);
+    for (const id of ids) await cluster.run(id);
+    const waits = "that leads has another data folder";
+    expect(await cluster.firstOf(emptied, waits)).toBe(waits);
+  });
+
+  test("goes on once it has learnt that the leader was replaced meanwhile", async () => {
+    const cluster = await new Cluster().start();
+    await until(() => cluster.isLinked("agent_3", "agent_2"), "the two have met");
+    await cluster.damage("agent_3");
+    await cluster.replaceDisk("agent_2");
+    await (await cluster.client()).transferLeadership("agent_2");
+    await cluster.run("agent_3");
+    expect(await cluster.firstOf(repaired)).toBe(repaired);
   });
 });
