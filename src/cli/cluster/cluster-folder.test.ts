@@ -18,6 +18,7 @@ import { agentId } from "../../core/ids.ts";
 import type { ClusterFile } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
 import { whileFailing } from "../../files/test-failing.ts";
+import { failureFrom } from "../failure.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
 import {
   changePorts,
@@ -126,6 +127,14 @@ test("links to another disk are followed, and never replaced by an empty cluster
   expect(readClusterFolder(link)).toMatchObject(agents);
   rmSync(moved, { recursive: true });
   await expect(createClusterFolder(link, agents)).rejects.toThrow("leads to no agent's data");
+});
+
+test("an agent's folder under another name is pointed out, but not used", async () => {
+  const folder = temporaryFolder();
+  await createClusterFolder(folder, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
+  renameSync(join(folder, "a"), join(folder, "first"));
+  const [agent] = readClusterFolder(folder)!;
+  expect(failureFrom(agent?.lost).hint).toContain(`If ${join(folder, "first")} is its latest state`);
 });
 
 test("a dangling link is explained, and its target is not created", async () => {

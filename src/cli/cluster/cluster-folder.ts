@@ -183,7 +183,13 @@ export function readClusterFolder(folder: string): AgentFolder[] | undefined {
     .filter(({ id }) => here.every((agent) => agent.id !== id) && (members?.has(id) ?? true))
     .filter(({ id }) => known.every(({ file }) => addressIn(file, id) !== ""))
     .filter(({ address }) => isLoopback(parseAddress(address).host))
-    .map(({ id, address }) => missingAgent(placeOf(join(folder, id), id, address), reference.file.cluster));
+    .map(({ id, address }) =>
+      missingAgent(
+        placeOf(join(folder, id), id, address),
+        reference.file.cluster,
+        found.find((agent) => agent.id === id),
+      ),
+    );
   return [...here, ...missing].toSorted((a, b) => compareNames(a.id, b.id));
 }
 
@@ -202,11 +208,16 @@ function agentIn(dataFolder: string): AgentFolder {
   }
 }
 
-function missingAgent(place: AgentFolder, cluster: Uint8Array): AgentFolder {
+/** `renamed`: a folder of that agent under another name. We don't use it, because it may be an old copy. */
+function missingAgent(place: AgentFolder, cluster: Uint8Array, renamed?: AgentFolder): AgentFolder {
+  const ifMoved =
+    renamed === undefined
+      ? "If the folder was moved, start the agent there: quorate agent --data <folder>."
+      : `If ${renamed.dataFolder} is its latest state, rename that folder to ${place.id}, or name it with --data.`;
   const lost = refusal(
     "DATA_MISSING",
     `Its data is not here: there is no ${place.dataFolder}.`,
-    "If the folder was moved, start the agent there: quorate agent --data <folder>. If it was removed, restore its latest state, never an older copy. It is not created anew, because an empty member would have forgotten its votes.",
+    `${ifMoved} If it was removed, restore its latest state, never an older copy. It is not created anew, because an empty member would have forgotten its votes.`,
   );
   return { ...place, lost, isElsewhere: true, cluster };
 }

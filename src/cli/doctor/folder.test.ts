@@ -61,6 +61,7 @@ describe("an agent that does not run", () => {
       expect.stringMatching(/^problem: .*joins\.json.*DATA_CORRUPT/),
       stopped(),
     ]);
+    expect((await folderFindings(place, timeoutMs)).at(-1)?.toDo).toMatch(/^See the problem above first/);
   });
 
   test.runIf(process.platform !== "win32")("a key and a folder that other users can read", async () => {

@@ -261,8 +261,11 @@ function explainRunning(
 
 function explainStopped(found: Findings, { id, address, dataFolder }: FolderPlace, listener: Listener): void {
   if (listener.kind === "none") {
-    const start = `Start it: quorate agent --data ${shellQuoted(dataFolder)}`;
-    found.warning(`it is not running; its address ${address} is free`, start);
+    const isSound = found.list.every(({ level }) => level !== "problem");
+    found.warning(
+      `it is not running; its address ${address} is free`,
+      `${isSound ? "Start it" : "See the problem above first. To start it"}: quorate agent --data ${shellQuoted(dataFolder)}`,
+    );
     return;
   }
   const who = listener.kind === "agent" ? `the agent ${listener.id}` : nameOf(listener);
