@@ -14,7 +14,6 @@ export {
   type AgentAddress,
   type ClusterFile,
 } from "../files/cluster-file.ts";
-export { newClusterId } from "../files/cluster-id.ts";
 export {
   createDataFolder,
   DataFolder,
@@ -44,7 +43,7 @@ export {
   type GroupTuning,
   type HostedMechanism,
 } from "../driver/group-options.ts";
-export { clusterIdFrom, clusterIdText } from "../files/cluster-id.ts";
+export { clusterIdFrom, clusterIdText, newClusterId } from "../files/cluster-id.ts";
 export { Hosting } from "../agent/hosting.ts";
 export type { HostingNetwork, HostingOptions } from "../agent/hosting-options.ts";
 export { LocalGateway } from "../agent/local-gateway.ts";

@@ -141,6 +141,22 @@ describe.runIf(process.features.require_module)("the loader and its cache", { ti
     expect(limited[1]).toBeLessThan(plain[1]!);
   });
 
+  test.each(["--allocation-site-pretenuring", "--heap_growing_percent=30"])(
+    "%s wins over an agent's own flag",
+    (flag) => {
+      const flagsModule = compiled(new URL("../../src/cli/start/engine-flags.ts", import.meta.url));
+      const script = `import { cachedDataVersionTag } from "node:v8";
+      import { setAgentFlags } from "${pathToFileURL(flagsModule).href}";
+      setAgentFlags();
+      console.log(cachedDataVersionTag());`;
+      // The tag is a hash of all flags.
+      const [plain, chosen] = [[], [flag]].map((flags) =>
+        String(execFileSync(process.execPath, [...flags, "--input-type=module", "-e", script])),
+      );
+      expect(chosen).not.toBe(plain);
+    },
+  );
+
   test("an agent whose package was replaced tells HTTP clients so", async () => {
     const { program } = installed();
     await using place = new Workplace(program);

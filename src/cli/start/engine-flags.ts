@@ -22,13 +22,17 @@ const builtinModules =
 
 /** Flags on Node's command line win. A second call changes nothing. */
 export function setAgentFlags(): void {
-  // Agents are started with this flag. V8 has sized the heap by now, so the limit stays.
+  // Reset the flag that agents start with, or V8 rejects Node's compiled code. V8 has sized the heap by now, so the limit stays.
   setFlagsFromString("--max-semi-space-size=0");
   // Any absolute path will do. Without /proc, `process.execPath` is not one.
   const load = createRequire("/");
   for (const name of builtinModules.split(" ")) load(`node:${name}`);
-  for (const [flag, value] of Object.entries(engineFlags)) {
-    const isChosen = process.execArgv.some((chosen) => chosen.startsWith(flag));
-    if (!isChosen) setFlagsFromString(`${flag}${value}`);
-  }
+  const chosen = new Set(process.execArgv.map(nameOf));
+  for (const [flag, value] of Object.entries(engineFlags))
+    if (!chosen.has(nameOf(flag))) setFlagsFromString(`${flag}${value}`);
+}
+
+/** V8 takes `_` for `-`, and `no` before a name turns that flag off. */
+function nameOf(flag: string): string {
+  return flag.replaceAll("_", "-").replace(/^--?(?:no-?)?|=.*/g, "");
 }
