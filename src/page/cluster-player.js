@@ -47,8 +47,11 @@ export function open() {
     link.set("mechanism", known.mechanism);
     link.set("text", known.story);
   }
-  if (!load(link)) return;
-  const isWhole = hasEnd(link);
+  if (load(link, 0)) rewind();
+}
+
+export function rewind() {
+  const isWhole = hasEnd(player.link);
   const isCalm = matchMedia("(prefers-reduced-motion: reduce)").matches;
   Object.assign(player, {
     time: 0,
@@ -66,11 +69,13 @@ export function hasEnd(link) {
 /** Plays another link, and stays at this moment. @param {Record<string, string>} changes */
 export function change(changes) {
   const link = new URLSearchParams({ ...Object.fromEntries(player.link), ...changes });
-  if (load(link)) history.pushState(null, "", `#${link.toString()}`);
+  if (load(link, player.time)) history.pushState(null, "", `#${link.toString()}`);
 }
 
 /** Adds a line to the story at this moment. @param {string} command */
 export function act(command) {
+  // After the last action the simulation may still be catching up, and the story would be cut before that action.
+  player.screenings[0]?.playTo(player.time);
   const text = player.screenings[0]?.storyWith(player.time, command);
   if (text === undefined) return;
   change({ text: text.includes(ownCaption) ? text : `${text}\n${ownCaption}` });
@@ -112,19 +117,24 @@ function speedToRead() {
 /** @param {import("../simulator/stories/index.js").TraceLine} line */
 export const isCaption = ({ name }) => name === "say";
 
-/** False: the link is wrong, and `problem` says why. @param {URLSearchParams} link */
-function load(link) {
+/** False: the link is wrong, and `problem` says why. @param {URLSearchParams} link @param {number} time */
+function load(link, time) {
   try {
     if (link.has("story")) throw new Error(`There is no story ${link.get("story")}.`);
     const names = Object.keys(mechanisms).filter((name) =>
       [name, "all"].includes(link.get("mechanism") ?? "raft"),
     );
     if (names.length === 0) throw new Error(`There is no mechanism ${link.get("mechanism")}.`);
-    const screenings = names.map((mechanism) => new Screening(screenplayOf(link, mechanism)));
+    if (!["light", "storm", null].includes(link.get("profile")))
+      throw new Error(`There is no profile ${link.get("profile")}.`);
+    // A story's own mechanism wins over that of the link.
+    const screenings = names
+      .map((mechanism) => new Screening(screenplayOf(link, mechanism)))
+      .filter(({ mechanism }, at) => names.length === 1 || mechanism === names[at]);
     for (const each of screenings) {
       while (!hasEnd(link) && each.toldAt === undefined && each.time < storyMicrosMax)
         each.playTo(each.time + 100_000);
-      each.playTo(Math.min(player.time, storyMicrosMax));
+      each.playTo(Math.min(time, storyMicrosMax));
     }
     const agents = [...(screenings[0]?.film.agents.keys() ?? [])];
     Object.assign(player, {

@@ -10,8 +10,10 @@ const size = 400;
 export const lostMicros = 20_000;
 const flightMicrosMax = 1_000_000;
 
-/** What a message is for. Each has a shape and a colour. @param {string} kind */
-export function purposeOf(kind) {
+/** What a message is for. Each has a shape and a colour. @param {string} kind @param {string} mechanism */
+export function purposeOf(kind, mechanism) {
+  // Phase 1 of Paxos elects a leader. PBFT has a `prepare`, too, but for each batch.
+  if (kind === "prepare" && mechanism === "paxos") return "election";
   if (/vote|ballot|promised|suffix|campaign|view/i.test(kind)) return "election";
   return /heartbeat|ping|ack$|status|hibernat|rules|read/i.test(kind) ? "other" : "data";
 }
@@ -31,8 +33,8 @@ export function labelsOf({ condition, role, isSlow, isLiar, diskHangsUntil = 0 }
   ].filter((label) => typeof label === "string");
 }
 
-/** @param {{ film: Film, time: number, label: string, chosen: string, choose: (name: string) => void }} given */
-export function ring({ film, time, label, chosen, choose }) {
+/** @param {{ film: Film, mechanism: string, time: number, label: string, chosen: string, choose: (name: string) => void }} given */
+export function ring({ film, mechanism, time, label, chosen, choose }) {
   const agents = film.agentsAt(time);
   const radius = Math.min(40, 330 / agents.length);
   const places = new Map(agents.map(({ name }, at) => [name, placeOf(at, agents.length)]));
@@ -50,7 +52,11 @@ export function ring({ film, time, label, chosen, choose }) {
     .map(({ time: sent, arrives, from, to, kind }) => {
       const share = (time - sent) / (arrives === undefined ? lostMicros : arrives - sent);
       return (
-        share < 1 && message(between(at(from), at(to), arrives === undefined ? 0.45 * share : share), kind)
+        share < 1 &&
+        message(
+          between(at(from), at(to), arrives === undefined ? 0.45 * share : share),
+          purposeOf(kind, mechanism),
+        )
       );
     });
   return html`<svg class="ring" viewBox="0 0 ${size} ${size}" role="group" aria-label=${label}>
@@ -77,9 +83,8 @@ function link(one, other, cut) {
     ${cut.includes(true) && html`<text class="broken" x=${x} y=${y + 5}>✕</text>`}`;
 }
 
-/** @param {Point} place @param {string} kind */
-function message([x, y], kind) {
-  const purpose = purposeOf(kind);
+/** @param {Point} place @param {string} purpose */
+function message([x, y], purpose) {
   return purpose === "election"
     ? html`<path class=${purpose} d="M${x} ${y - 9}l9 9-9 9-9-9z" />`
     : html`<circle class=${purpose} cx=${x} cy=${y} r=${purpose === "data" ? 7 : 3} />`;

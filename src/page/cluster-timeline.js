@@ -34,7 +34,7 @@ export function drawTimeline(canvas, screening, window) {
   for (const [name, views] of film.agents) picture.row(name, views, Math.min(to, screening.time));
   for (const { time, arrives, from: sender, to: receiver, kind } of film.flightsIn(from - window.span, to)) {
     const [start, goal] = [picture.y(sender), picture.y(receiver)];
-    const colour = { election: "gold", data: "blue", other: "line" }[purposeOf(kind)];
+    const colour = { election: "gold", data: "blue", other: "line" }[purposeOf(kind, screening.mechanism)];
     const [x, y] =
       arrives === undefined
         ? [picture.x(time + Math.min(lostMicros, window.span / 50) / 2), (start + goal) / 2]

@@ -1,6 +1,17 @@
 /** A cluster to break: the production cores in the simulator, in this page. */
 import { agentTable, ending, isChange, score, seconds } from "./cluster-facts.js";
-import { act, advance, change, goTo, hasEnd, isCaption, mechanisms, open, player } from "./cluster-player.js";
+import {
+  act,
+  advance,
+  change,
+  goTo,
+  hasEnd,
+  isCaption,
+  mechanisms,
+  open,
+  player,
+  rewind,
+} from "./cluster-player.js";
 import { ring } from "./cluster-ring.js";
 import { stories } from "./cluster-stories.js";
 import { drawTimeline, heightFor, pointed } from "./cluster-timeline.js";
@@ -60,7 +71,7 @@ function page() {
 function stage(first, isWhole) {
   const { screenings, time, chosen } = player;
   const ringOf = (/** @type {Screening} */ { film, mechanism }) =>
-    ring({ film, time, chosen, choose, label: `The agents of ${mechanisms[mechanism]}` });
+    ring({ film, mechanism, time, chosen, choose, label: `The agents of ${mechanisms[mechanism]}` });
   if (screenings.length > 1) {
     const columns = screenings.map(
       (each) =>
@@ -197,7 +208,7 @@ function more({ film }, isWhole) {
   const submit = (/** @type {SubmitEvent & { currentTarget: HTMLFormElement }} */ event) => {
     event.preventDefault();
     change(/** @type {Record<string, string>} */ (Object.fromEntries(new FormData(event.currentTarget))));
-    if (player.problem === "") open();
+    if (player.problem === "") rewind();
     scrollTo(0, 0);
   };
   const story = () =>

@@ -108,6 +108,25 @@ describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 
     await page.getByRole("button", { name: "a2 red follower" }).waitFor();
   });
 
+  test("keeps an action that it is still replaying when the next one comes", async () => {
+    const page = await calm(`${file}#story=raft`);
+    // No frame comes between these clicks.
+    await page.evaluate(`{
+      const slider = document.querySelector("[type=range]");
+      Object.assign(slider, { max: 25000, value: 25000 }).dispatchEvent(new Event("input"));
+      for (const label of ["Kill", "Cut off"])
+        [...document.querySelectorAll("button")].find(({ textContent }) => textContent === label).click();
+    }`);
+    const story = new URLSearchParams(new URL(page.url()).hash.slice(1)).get("text");
+    expect(story).toMatch(/\ncrash a1\n.*cut a1 <-> others/s);
+  });
+
+  test("shows a story with a mechanism of its own once", async () => {
+    const page = await calm(`${file}#mechanism=all&text=title: x%0Amechanism: paxos%0Await 1s`);
+    await page.getByRole("group", { name: "The agents of Multi-Paxos" }).waitFor();
+    expect(await page.getByRole("group", { name: "The agents of" }).count()).toBe(1);
+  });
+
   test.each(["light", "dark"])("fits a phone, in the %s", async (colorScheme) => {
     const page = await calm(file, { ...phone, colorScheme });
     await goTo(page, 1200);
@@ -124,6 +143,7 @@ describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 
     ["seed=seven", "seed has to be a whole number"],
     ["agents=8", "agents has to be a whole number from 1 to 7"],
     ["story=zab", "There is no story zab"],
+    ["profile=strom", "There is no profile strom"],
     ["mechanism=zab", "There is no mechanism zab"],
     ["text=title: x%0Acrush a1", /story:2:1.*crash/],
   ])("says what is wrong with #%s", async (link, message) => {
