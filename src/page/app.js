@@ -1,7 +1,7 @@
 /** The page of an agent: puts the sections together, and keeps them up to date. */
 import { needsYou, waitingCount } from "./needs-you.js";
 import { html } from "./html.js";
-import { field, nowMs, text, visible } from "./parts.js";
+import { field, notBlank, nowMs, text, visible } from "./parts.js";
 import { render } from "./preact.js";
 import {
   ask,
@@ -60,7 +60,7 @@ function sections(overview) {
       value=${state.search}
       onInput=${search}
     />
-    ${missed && html`<p class="warning">There is no gate ${text(missed)}.</p>`}
+    ${missed && html`<p class="warning">${state.linkProblem ? text(state.linkProblem) : html`There is no gate ${text(missed)}.`}</p>`}
     ${isUnproven && html`<p class="faint">To approve or vote, sign in with a link from <code>quorate login NAME</code>.</p>`}
     ${needsYou(overview)} ${whoDoesWhat(overview)} ${theGroup(overview)}
     <p class="faint"><a href="cluster">A cluster to break</a> shows how agents agree, in a simulation.</p>`;
@@ -82,7 +82,7 @@ function person() {
   if (me?.role !== "admin" || me.name !== undefined) return label;
   const question = {
     title: "Who are you?",
-    body: html`<label>Your name<input name="name" required /></label>
+    body: html`<label>Your name<input name="name" required pattern=${notBlank} /></label>
       <p>This agent takes names at their word. <code>quorate gates rule</code> changes that.</p>`,
     yes: "Use this name",
     act: async (/** @type {FormData} */ form) => takeName(field(form, "name")),
@@ -111,6 +111,7 @@ function login() {
   if (!isSignedOut(state.problem)) return undefined;
   return html`<section class="card">
     <h2>You are not signed in</h2>
+    ${token() !== undefined && html`<p>This browser's sign-in is no longer valid. If the cluster is new, sign out: you may need none.</p>`}
     ${newLink}
   </section>`;
 }
@@ -142,7 +143,7 @@ function trouble() {
 
 function dialog() {
   const { question, armed, isSending, failure } = state;
-  // Nothing calls back a request that is under way, so the dialog stays to show its result.
+  // We can't cancel a request that is under way, so the dialog stays to show its result.
   const close = (/** @type {Event} */ event) =>
     isSending ? event.preventDefault() : set({ question: undefined });
   const submit = (/** @type {SubmitEvent & { currentTarget: HTMLFormElement }} */ event) => {

@@ -1,6 +1,6 @@
 /** Gates: requests for approval, runs in doubt, and the gate that a link opens. */
 import { html } from "./html.js";
-import { button, exactly, field, span, text, visible } from "./parts.js";
+import { button, exactly, field, notBlank, span, text, visible } from "./parts.js";
 import { gateNow, ownName, post } from "./store.js";
 
 /** @typedef {import("../http/overview.ts").ShownGate} Gate */
@@ -85,7 +85,7 @@ function answers(gate, approvals) {
   const refuse = () => ({
     title: `Refuse ${name}?`,
     body: html`${exactly(args)}<label
-        >Why? The caller is told.<input name="reason" required maxlength="300"
+        >Why? The caller is told.<input name="reason" required pattern=${notBlank} maxlength="300"
       /></label>`,
     yes: "Yes, refuse",
     act: async (/** @type {FormData} */ form) => {

@@ -84,6 +84,9 @@ export function list({ rows, total }, draw) {
 
 const rowsMax = 3200;
 
+/** For `pattern`: spaces pass `required`, and {@link field} trims them. */
+export const notBlank = ".*\\S.*";
+
 /** @param {FormData} form @param {string} name */
 export function field(form, name) {
   const value = form.get(name);

@@ -26,6 +26,8 @@ export const state = {
   heardAtMs: 0,
   /** Why the last request for the overview failed. */
   problem: /** @type {Problem | undefined} */ (undefined),
+  /** Why the agent refuses to show the gate of the link. */
+  linkProblem: "",
   notice: "",
   question: /** @type {Question | undefined} */ (undefined),
   /** The last question that has been open long enough to take a yes. */
@@ -120,10 +122,11 @@ async function request(path, query, bearer, body, attempt) {
     });
     answer = /** @type {typeof answer} */ (await response.json());
     if (response.ok) return answer;
+    if (typeof answer["detail"] !== "string") throw new Error("a proxy has answered, not the agent");
   } catch {
     throw new Problem(0, "The agent did not answer. This may or may not have been done: look again.");
   }
-  // The agent can't know whether a key that it denies was used before.
+  // The agent calls a denial unknown, because the key may have been used before. We know that a first attempt's was not.
   const outcome = answer["code"] === "DENIED" && attempt?.isFirst ? "notDone" : answer["outcome"];
   // Hints are for programmers.
   const doubt = body && outcome === "unknown" ? " It may or may not have been done: look again." : "";
@@ -137,7 +140,7 @@ async function requestAsPerson(path, query, body, attempt) {
   return request(path, { ...query, ...(as && { as }) }, bearer, body, attempt);
 }
 
-/** The keys of the open dialog's commands that may have counted. Without one, a second yes would take the effect of the first for another person's. */
+/** Idempotency keys of the open dialog's commands whose outcome is unknown. Without them, a second yes would report our first as another person's. */
 const keys = /** @type {Map<string, string>} */ (new Map());
 /** Whom the open dialog asked. */
 let asked = identity();
@@ -170,10 +173,19 @@ let refreshes = 0;
 export async function refresh() {
   const own = ++refreshes;
   const gate = linked("gate");
+  const query = { search: state.search, rows: String(state.rows) };
+  let linkProblem = "";
   try {
-    const query = { search: state.search, rows: String(state.rows), ...(gate && { gate }) };
-    const overview = /** @type {Overview} */ (await requestAsPerson("overview", query));
-    if (own === refreshes) set({ overview, heardAtMs: Date.now(), problem: undefined });
+    const answer = await requestAsPerson("overview", { ...query, ...(gate && { gate }) }).catch(
+      async (/** @type {Problem} */ problem) => {
+        if (!gate || ![400, 403].includes(problem.status)) throw problem;
+        // A wrong link must not hide the rest of the page.
+        linkProblem = problem.message;
+        return requestAsPerson("overview", query);
+      },
+    );
+    const overview = /** @type {Overview} */ (answer);
+    if (own === refreshes) set({ overview, linkProblem, heardAtMs: Date.now(), problem: undefined });
   } catch (error) {
     const problem = /** @type {Problem} */ (error);
     if (own === refreshes)
@@ -211,7 +223,7 @@ export async function signIn(name, code) {
   const answer = await request("login", {}, undefined, { name, code });
   const old = token();
   storage.setItem(tokenKey, String(answer["token"]));
-  // The old token would stay valid, and take the place of one of its name's other browsers.
+  // End the old token: a name has only a few, so it could push out that of another browser.
   if (old !== undefined) await request("logout", {}, undefined, { token: old }).catch(() => {});
   history.replaceState(null, "", location.pathname + location.search);
   return `You are signed in as ${name}.`;

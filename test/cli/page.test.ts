@@ -195,6 +195,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     expect(await page.getByRole("listitem").count()).toBe(1);
     await page.goto(`${page.url()}#gate=hidden`);
     await shows(page, "ann may only use what begins with");
+    await shows(page, "1 ready");
     expect(await page.getByText("You are not signed in").count()).toBe(0);
   });
 
@@ -331,7 +332,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await page.unrouteAll({ behavior: "ignoreErrors" });
   });
 
-  test("works behind a proxy with a prefix, and sends its token to no other prefix", async () => {
+  test("works behind a proxy with a prefix, takes its errors for silence, and sends its token to no other prefix", async () => {
     await using place = new Workplace();
     await place.serve();
     const { linkFor } = await withRule(place);
@@ -345,6 +346,8 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     const page = await open(context, link.replace("/#", "/one/#"));
     await press(page, "Sign in");
     await shows(page, "ann, write");
+    await page.route("**/one/v1/**", async (route) => route.fulfill({ status: 502, json: { message: "x" } }));
+    await shows(page, "Lost touch with the agent");
     await page.goto(new URL("/two/", link).href);
     await shows(page, "To approve or vote, sign in");
   });
