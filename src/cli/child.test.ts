@@ -17,7 +17,7 @@ test.skipIf(process.platform === "win32")(
       command: ["sh", "-c", "echo $$; exec sleep 60"],
       environment: {},
       input: "",
-      until: { signal: ending.signal, graceMs: () => 0 },
+      until: { signal: ending.signal, graceMs: 0 },
       suspender,
       relay: { to: output, onChunk: () => {} },
     });
@@ -65,7 +65,7 @@ test.skipIf(process.platform === "win32")(
     vi.stubEnv("SystemRoot", folder);
     onTestFinished(() => void vi.unstubAllEnvs());
     pretendPlatform("win32");
-    const lost = { signal: AbortSignal.abort(), graceMs: () => 60_000 };
+    const lost = { signal: AbortSignal.abort(), graceMs: 60_000 };
     await runChild({ command: ["sleep", "60"], environment: {}, input: "", until: lost });
     expect(readFileSync(join(folder, "System32/taskkill.exe.log"), "utf8")).toMatch(/^\/pid \d+ \/t \/f\n$/);
   },

@@ -48,7 +48,7 @@ export interface ChildOptions {
   /** Added to this process's environment. Undefined removes a variable. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** When the signal aborts, the program gets SIGTERM, and SIGKILL after `graceMs`. */
-  readonly until?: { readonly signal: AbortSignal; readonly graceMs: () => number };
+  readonly until?: { readonly signal: AbortSignal; readonly graceMs: number };
   readonly suspender?: Suspender;
   /** Standard input; by default that of this process. */
   readonly input?: string;
@@ -82,7 +82,7 @@ export async function runChild(options: ChildOptions): Promise<number> {
   suspender?.attach(tree);
   let killing: NodeJS.Timeout | undefined;
   const lose = (): void => {
-    killing = setTimeout(end, until?.graceMs(), "SIGKILL");
+    killing = setTimeout(end, until?.graceMs, "SIGKILL");
     end("SIGTERM");
   };
   until?.signal.addEventListener("abort", lose, { once: true });

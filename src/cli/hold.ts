@@ -113,3 +113,8 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
     return again;
   }
 }
+
+/** How long a command has between SIGTERM and SIGKILL. Its signal aborts when a tenth of the TTL is left, and it gets half of that. */
+export function graceMsOf(ttlMs: number): number {
+  return ttlMs / 20;
+}

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import { limits } from "../core/limits.ts";
 import type { LeaseState } from "../state/index.ts";
-import { marginMsOf, regain, type Lease } from "../faces/leases/held-lease.ts";
+import { regain, type Lease } from "../faces/leases/held-lease.ts";
 import type { LeaseFace, LeaseOptions } from "../faces/leases/lease-face.ts";
 import { runsUnderAll, tokensAbove, within } from "../platform/within.ts";
 import { runChild } from "./child.ts";
@@ -11,7 +11,7 @@ import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { interruption, lostFailure, refusal } from "./failure.ts";
 import { type NamedOptions, newCommand, timeMs, wholeNumber, withCommands, withName } from "./options.ts";
-import { Hold, ttlOption } from "./hold.ts";
+import { graceMsOf, Hold, ttlOption } from "./hold.ts";
 import type { Paint } from "./terminal/colours.ts";
 import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
@@ -63,8 +63,7 @@ without the lease.`,
           QUORATE_TOKEN: String(token),
           QUORATE_PLACE: String(place),
         },
-        // The command gets half of the lease's margin to exit cleanly.
-        until: { signal: held.signal, graceMs: () => marginMsOf(held.current) / 2 },
+        until: { signal: held.signal, graceMs: graceMsOf(options.ttl) },
         suspender: held.suspender,
         output: context.json ? process.stderr : process.stdout,
       });

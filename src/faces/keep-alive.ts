@@ -22,7 +22,7 @@ export interface KeepAliveOptions {
   /** Subject of error messages: `The lease "deploy"`. Made on demand, because few holders ever read it. */
   readonly what: () => string;
   readonly ttlMs: number;
-  /** The first period, if it differs from `ttlMs`. */
+  /** The first period, if it is longer than `ttlMs`. */
   readonly firstTtlMs?: number | undefined;
   /** When the successful request was sent, by the clock's `passedMs`. */
   readonly askedAtMs: number;
@@ -62,7 +62,6 @@ export class KeepAlive {
   #endedBecause: string | undefined;
   readonly #cancelGiveBack: (() => void) | undefined;
   #certainUntilMs = 0;
-  #marginMs = 0;
   /** Infinity while a renewal is in flight. */
   #renewAtMs = Number.POSITIVE_INFINITY;
   #lookedAtMs: number;
@@ -118,11 +117,6 @@ export class KeepAlive {
     // The caller will act on a 0, so no late renewal may undo it.
     this.#endIfLate(nowMs, false);
     return Math.max(0, this.#certainUntilMs - nowMs);
-  }
-
-  /** How long before the end of the current period the signal aborts. The first period may be shorter than the TTL. */
-  get marginMs(): number {
-    return this.#marginMs;
   }
 
   /** It expired while the machine slept or this process was paused, so it could not be renewed. */
@@ -182,7 +176,6 @@ export class KeepAlive {
     this.#certainUntilMs = Math.max(this.#certainUntilMs, certainUntil(askedAtMs, promisedMs));
     this.#wasAsleep = false;
     this.#hasRenewalFailed = false;
-    this.#marginMs = promisedMs - certainUntil(0, promisedMs);
     this.#renewAtMs = askedAtMs + promisedMs / 3;
   }
 

@@ -74,7 +74,7 @@ async function tell(
   };
   const input = `${context.json ? JSON.stringify({ ...request, link }) : line}\n`;
   for (let attempt = 1; attempt <= attemptsMax && !context.interrupts.aborted; attempt++) {
-    const until = { signal: AbortSignal.timeout(commandMsMax), graceMs: () => retryMs };
+    const until = { signal: AbortSignal.timeout(commandMsMax), graceMs: retryMs };
     const exitCode = await runChild({ command, environment, input, until, output: process.stderr });
     if (exitCode === 0) return;
     context.printers.err.line(

@@ -8,7 +8,7 @@ import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
-import { Hold, ttlOption } from "../hold.ts";
+import { graceMsOf, Hold, ttlOption } from "../hold.ts";
 import { type NamedOptions, newCommand, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
@@ -135,8 +135,7 @@ async function runFor(
       QUORATE_TOKEN: String(token),
     },
     input: text,
-    // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
-    until: { signal: held.signal, graceMs: () => ttlMs / 20 },
+    until: { signal: held.signal, graceMs: graceMsOf(ttlMs) },
     suspender: held.suspender,
   });
   await held.settle(exitCode);

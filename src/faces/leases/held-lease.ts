@@ -42,7 +42,7 @@ export interface Grant {
   readonly index: number;
   /** When the successful request was sent, by the clock's `passedMs`. */
   readonly askedAtMs: number;
-  /** How long it is held unless it is renewed, if that differs from the claim's `ttlMs`. */
+  /** How long it is held unless it is renewed, if that is longer than the claim's `ttlMs`. */
   readonly firstTtlMs?: number;
 }
 
@@ -93,10 +93,6 @@ export class HeldLease implements Lease {
 
   get remainingMs(): number {
     return this.#keepAlive.remainingMs;
-  }
-
-  get marginMs(): number {
-    return this.#keepAlive.marginMs;
   }
 
   release(): Promise<void> {
@@ -163,9 +159,4 @@ export class HeldLease implements Lease {
  */
 export async function regain(lease: Lease, signal?: AbortSignal): Promise<Lease | undefined> {
   return lease instanceof HeldLease ? lease.regain(signal) : undefined;
-}
-
-/** How much time a holder has to stop, between the abort of the lease's signal and the earliest grant to another client. */
-export function marginMsOf(lease: Lease): number {
-  return lease instanceof HeldLease ? lease.marginMs : 0;
 }

@@ -5,7 +5,7 @@
 import { describe, expect, it } from "vitest";
 import { QuorateError } from "../../core/errors.ts";
 import { Prng } from "../../core/prng.ts";
-import { marginMsOf, type Lease, regain } from "./held-lease.ts";
+import { type Lease, regain } from "./held-lease.ts";
 import { leaseFace, type LeaseFace } from "./lease-face.ts";
 import { leaseParts, TableMachine } from "../../state/index.ts";
 import { writeBytes } from "../session/pending-command.ts";
@@ -417,16 +417,30 @@ describe("a lease", () => {
     expect(await cutOff).toMatchObject({ code: "CLOSED", outcome: "notDone", hint: /new handle/ });
   });
 
-  it("that comes from the line has the margin of its short first period, until it is renewed", async () => {
+  it("S19: that comes from the line lasts its whole ttl, even if its holder then blocks", async () => {
     const { small, join, during } = world();
     const first = await during(100, join("ann").leases.acquire("deploy"));
-    const waiting = join("bob").leases.acquire("deploy", { ttlMs: 300_000 });
+    const bob = join("bob");
+    const waiting = bob.leases.acquire("deploy", { ttlMs: 60_000 });
     await small.pass(100);
     await during(100, first.release());
     const lease = await during(100, waiting);
-    expect(marginMsOf(lease)).toBeCloseTo(1000);
-    await small.pass(5000);
-    expect(marginMsOf(lease)).toBeCloseTo(30_000);
+    expect(lease.remainingMs).toBeGreaterThan(53_000);
+    bob.isStopped = true;
+    const late = join("cy").leases.acquire("deploy", { timeoutMs: 50_000 });
+    await expect(during(51_000, late)).rejects.toThrow("still held by bob");
+  });
+
+  it("is not said to be held by a holder that its waiter knew before a long outage", async () => {
+    const { small, join, during } = world();
+    await during(100, join("ann").leases.acquire("deploy"));
+    const bob = join("bob");
+    const waiting = bob.leases.acquire("deploy", { timeoutMs: 3000 }).catch((error: unknown) => error);
+    await small.pass(100);
+    bob.isStopped = true;
+    await small.pass(20_000);
+    bob.isStopped = false;
+    expect(await during(2000, waiting)).toMatchObject({ message: /Its last known holder was ann/ });
   });
 
   it("S20: is not blocked by a client that stopped waiting", async () => {

@@ -13,6 +13,7 @@ import {
 import { hasUnknownOutcome, rejection, silenceMsMax } from "../call.ts";
 import { Claim, claimChecks } from "../claim.ts";
 import type { GroupClient } from "../group-client.ts";
+import { clockTickMs } from "../keep-alive.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
 import {
   checkCall,
@@ -174,7 +175,9 @@ class Acquisition {
     } catch (error) {
       if (line?.busy === undefined || claim.leftMs > 0) throw error;
       // Keep the outcome: `giveUpUnlessAnswered` must know whether a request may still be applied.
-      throw stillBusy(claim.name, line.busy, hasUnknownOutcome(error) ? "unknown" : "notDone");
+      const { holder, endsAtMs } = line.busy;
+      const remainingMs = endsAtMs - claim.table.client.clock.passedMs();
+      throw stillBusy(claim.name, holder, remainingMs, hasUnknownOutcome(error) ? "unknown" : "notDone");
     } finally {
       line?.leave(claim);
       if (line?.isEmpty === true) lines.delete(claim.name);
@@ -224,15 +227,15 @@ class Acquisition {
   }
 
   /**
-   * Waits until the lease is granted, its holder expires, or we must ask again. The notification of a
-   * grant is enough: we then hold the lease for `waitMs`, counted from the last renewal of our place.
+   * Waits until the lease is granted, its holder expires, or we must ask again. A grant lasts `waitMs`, counted from the last renewal
+   * of our place. If the caller wants longer, we ask again before we return: it may block the event loop, and with it the renewal.
    */
   async #waitIn(line: LeaseLine, waiting: InLine): Promise<Lease | undefined> {
     const claim = this.#claim;
     const waitMs = this.#waitMs;
     const inLine = { claim, waitMs, index: waiting.index, askedAtMs: waiting.askedAtMs };
     const news = await line.wait(inLine, waiting);
-    if (news === undefined) return undefined;
+    if (news === undefined || claim.ttlMs > waitMs) return undefined;
     const { index, askedAtMs } = inLine;
     const { token, place } = news;
     const lease = new HeldLease(claim, this.#places, { token, place, index, askedAtMs, firstTtlMs: waitMs });
@@ -244,12 +247,13 @@ function mayBeStale({ holders }: LeaseState): boolean {
   return holders.some(({ sinceMs, heardAtMs = sinceMs, untilMs }) => mayHaveExpired(heardAtMs, untilMs));
 }
 
-function stillBusy(
-  name: string,
-  { holder, remainingMs }: Omit<BusyLease, "kind">,
-  outcome: ErrorOutcome,
-): QuorateError {
+function stillBusy(name: string, holder: string, remainingMs: number, outcome: ErrorOutcome): QuorateError {
+  // We slept, or the group has not answered for a long time.
+  if (remainingMs < -clockTickMs) {
+    const message = `The lease ${shown(name)} was not granted in time. Its last known holder was ${holder}.`;
+    return new QuorateError("TIMEOUT", message, { outcome, hint: "Try again." });
+  }
   const message = `The lease ${shown(name)} is still held by ${holder}.`;
-  const hint = `Its time is over in ${Math.ceil(remainingMs / 1000)} s unless it is renewed: wait longer with timeoutMs, or try again.`;
+  const hint = `Its time is over in ${Math.max(1, Math.ceil(remainingMs / 1000))} s unless it is renewed: wait longer with timeoutMs, or try again.`;
   return new QuorateError("TIMEOUT", message, { outcome, hint });
 }

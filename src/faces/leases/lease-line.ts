@@ -11,8 +11,8 @@ import { endsTheWait, type TableClient, type TableNews } from "../table-client.t
 import { type LinePlace, LineRenewals } from "./line-renewals.ts";
 
 export class LeaseLine {
-  /** The holder, by the latest answer to any caller. A caller's own answer may be much older. */
-  busy: Busy | undefined;
+  /** The holder, by the latest answer to any caller. A caller's own answer may be much older. `endsAtMs`: by the clock's `passedMs`. */
+  busy: { readonly holder: string; readonly endsAtMs: number } | undefined;
   readonly #name: string;
   /** The callers between their first `wait` and their `leave`, with their handles. Keyed by topic, like the two maps below. */
   readonly #callers = new Map<string, TableClient>();
@@ -37,9 +37,9 @@ export class LeaseLine {
    * with `TIMEOUT` at the claim's deadline.
    */
   async wait(place: LinePlace, busy: Busy): Promise<LeaseNews | undefined> {
-    this.busy = busy;
     const { claim } = place;
     const { clock, questions } = claim.table.client;
+    this.busy = { holder: busy.holder, endsAtMs: clock.passedMs() + busy.remainingMs };
     const topic = leaseTopic(this.#name, claim.id);
     const grant = (): LeaseNews | undefined => {
       const told = this.#grants.get(topic);
