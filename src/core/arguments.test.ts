@@ -47,6 +47,7 @@ describe("the description of an invalid value", () => {
     expect(thrownMessage(proxy)).toBe("an object");
     expect(thrownMessage("text")).toBe('"text"');
     expect(thrownMessage(new Error("It failed."))).toBe("It failed");
+    expect(thrownMessage(new AggregateError([new Error("refused")], ""))).toBe("refused");
   });
 });
 

@@ -110,11 +110,16 @@ export function withoutStop(sentence: string): string {
   return sentence.replace(/\.$/, "");
 }
 
+/** If no address of a host answers, Node throws an `AggregateError` whose own message is empty. */
+function messageIn({ message, errors }: Readonly<Record<string, unknown>>): unknown {
+  return message === "" && isList(errors) && isRecord(errors[0]) ? errors[0]["message"] : message;
+}
+
 /** The message of anything thrown, without the full stop. */
 export function thrownMessage(thrown: unknown): string {
   try {
     // Not `instanceof Error`: under Jest, the errors of Node's own modules come from another realm.
-    const message = isRecord(thrown) ? thrown["message"] : undefined;
+    const message = isRecord(thrown) ? messageIn(thrown) : undefined;
     if (typeof message === "string") return message.slice(0, 200).replace(/[.\s]+$/, "");
   } catch {
     // Fall through to a description of the value.
