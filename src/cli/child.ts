@@ -50,6 +50,8 @@ export interface ChildOptions {
   /** When the signal aborts, the program gets SIGTERM, and SIGKILL after `graceMs`. */
   readonly until?: { readonly signal: AbortSignal; readonly graceMs: number };
   readonly suspender?: Suspender;
+  /** Tells people about processes that outlive an interrupted program. */
+  readonly remark?: (text: string) => void;
   /** Standard input; by default that of this process. */
   readonly input?: string;
   /** Where its output goes; by default standard output. */
@@ -91,7 +93,7 @@ export async function runChild(options: ChildOptions): Promise<number> {
   try {
     const exitCode = await exitCodeOf(child, program);
     // A success must be reported at once: SIGKILL may follow.
-    if (killing === undefined && exitCode !== 0) await tree.terminated();
+    if (killing === undefined && exitCode !== 0) await tree.terminated(options.remark);
     await readRest(stdout, (chunk) => relay?.to.write(chunk));
     return exitCode;
   } finally {

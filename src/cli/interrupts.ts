@@ -8,7 +8,7 @@ import { once, setMaxListeners } from "node:events";
 import { interruption } from "./failure.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-const repeatsIgnoredMs = 1500;
+export const repeatsIgnoredMs = 1500;
 
 /** Shells report a program killed by a signal as 128 plus the signal's number. */
 export const signalExitCode = 128;

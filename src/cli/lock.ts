@@ -65,6 +65,7 @@ without the lease.`,
         },
         until: { signal: held.signal, graceMs: graceMsOf(options.ttl) },
         suspender: held.suspender,
+        remark: (text) => context.remark(text),
         output: context.json ? process.stderr : process.stdout,
       });
       const end = await held.settle(exitCode);

@@ -1,6 +1,7 @@
 /** Sends signals to a program and to the processes that it has started. */
 import { type ChildProcess, spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { repeatsIgnoredMs } from "./interrupts.ts";
 
 /** How long we wait for processes that were told to end, and outlive the program. */
 const endingMsMax = 10_000;
@@ -53,19 +54,33 @@ export class ProcessTree {
     for (const target of this.#found.keys()) if (target < 0) signalTo(target, "SIGSTOP");
   }
 
-  /** For a program that has ended. A shell dies of a signal at once, while the process that does its work may clean up, or not know of it. */
-  async terminated(): Promise<void> {
+  /**
+   * For a program that has ended. A shell dies of a signal at once, while the process that does its work may clean up, or not know of it.
+   * We send no second signal, because many programs would then skip their clean-up.
+   */
+  async terminated(remark?: (text: string) => void): Promise<void> {
     if (this.#ending === undefined) return;
-    const endMs = performance.now() + (this.#ending === "SIGINT" ? 0 : endingMsMax);
-    await this.#untilGone("own", endMs);
-    if (!this.#isRecent) return;
-    for (const [target, place] of this.#found) if (place === "step") signalTo(target, this.#ending);
-    await this.#untilGone("step", endMs);
+    const endMs = performance.now() + endingMsMax;
+    const waits = "waits for processes that the command has started; a second Ctrl-C or signal kills them";
+    const telling = setTimeout(() => remark?.(waits), repeatsIgnoredMs);
+    // A shell's background jobs ignore SIGINT, so after that one the steps must not wait for them.
+    if (this.#ending !== "SIGINT") await this.#untilGone(["own"], endMs);
+    const isRecent = this.#isRecent;
+    for (const [target, place] of this.#found)
+      if (place === "step" && isRecent) signalTo(target, this.#ending);
+    const left = await this.#untilGone(isRecent ? ["own", "step"] : ["own"], endMs);
+    clearTimeout(telling);
+    if (left.length > 0)
+      remark?.(`stops waiting; these processes of the command still run: ${left.join(", ")}`);
   }
 
-  async #untilGone(place: Place, endMs: number): Promise<void> {
-    while (performance.now() < endMs && processes().some(({ target }) => this.#found.get(target) === place))
+  /** Resolves to the ids of the processes that are left at `endMs`. */
+  async #untilGone(places: readonly Place[], endMs: number): Promise<readonly number[]> {
+    for (;;) {
+      const left = processes().filter(({ target }) => places.includes(this.#found.get(target) ?? "apart"));
+      if (left.length === 0 || performance.now() >= endMs) return left.map(({ pid }) => pid);
       await sleep(checkIntervalMs);
+    }
   }
 
   get #isRecent(): boolean {

@@ -1,6 +1,7 @@
 /** Goal: a command runs only while it holds its lease, is ended if the lease is lost, and then the next one gets it. */
 import { spawn, spawnSync } from "node:child_process";
-import { constants, readFileSync } from "node:fs";
+import { constants, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 
@@ -245,6 +246,19 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     running.child.kill("SIGHUP");
     expect(await running.exited).toBe(7);
     expect(await place.run(["lock", "deploy", "--", "true"])).toMatchObject({ code: 0 });
+  });
+
+  test("after Ctrl-C, keeps the lease while a background step of its dead shell runs, and says so", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    const step = "echo runs; until test -e go; do sleep 0.1; done";
+    const running = place.start(["lock", "deploy", "--", "sh", "-c", `sh -c '${step}' & wait`]);
+    await running.shows(/runs/);
+    running.child.kill("SIGINT");
+    await running.shows(/waits for processes that the command has started/);
+    expect(await place.run(["lock", "deploy", "--no-wait", "--", "true"])).toMatchObject({ code: 1 });
+    writeFileSync(join(place.folder, "go"), "");
+    expect(await running.exited).toBe(130);
   });
 
   test("after SIGTERM, keeps the lease while a process of its dead shell cleans up", async () => {

@@ -1,6 +1,7 @@
 import type { Writable } from "node:stream";
 import type { Command } from "commander";
 
+import { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import {
   type AskedOutcome,
@@ -17,7 +18,7 @@ import { runChild } from "../child.ts";
 import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { CommandFailure, interruption, refusal, exitCodes, showFailure } from "../failure.ts";
+import { CommandFailure, interruption, refusal, exitCodes, showFailure, withHint } from "../failure.ts";
 import { missingAt } from "../../state/gate-rows.ts";
 import { fitsGate } from "../../state/gate-rules.ts";
 import { untilInterrupted } from "../interrupts.ts";
@@ -94,7 +95,7 @@ export function onceCommand(context: CommandContext): Command {
           approvers: approvers.length === 0 ? undefined : approvers,
         } as const;
         const start = async (_: unknown, lease: Lease): Promise<Receipt> =>
-          runCommand(program, lease, run, output);
+          runCommand(program, lease, run, output, context);
         const outcome = Promise.race([
           gates.once(name, program, start, call),
           interruptedAfter(run, context),
@@ -105,6 +106,9 @@ export function onceCommand(context: CommandContext): Command {
         return show(name, await outcome, context);
       } catch (error) {
         if (error instanceof NothingDone && error.cause instanceof Error) throw error.cause;
+        // The library's hint names a method.
+        if (run.exitCode === 0 && error instanceof QuorateError && error.hint.includes("gates.resolve"))
+          throw withHint(error, () => resolveHint(name, run.token));
         if (run.exitCode === undefined || run.exitCode === 0) throw error;
         const isInDoubt = run.exitCode !== nothingDoneExitCode;
         const [became, hint] = isInDoubt
@@ -189,6 +193,7 @@ async function runCommand(
   { name, token }: Lease,
   run: Run,
   output: Writable,
+  context: CommandContext,
 ): Promise<Receipt> {
   run.token = token;
   const chunks: Buffer[] = [];
@@ -202,6 +207,7 @@ async function runCommand(
     command,
     environment: { ...within("gate", name, token), QUORATE_GATE: name, QUORATE_TOKEN: String(token) },
     relay: { to: output, onChunk },
+    remark: (text) => context.remark(text),
   });
   run.exitCode = await ending.catch((cause: unknown) => {
     throw new NothingDone("the command could not be run", { cause });

@@ -26,7 +26,8 @@ const brokenPipeExitCode = 141;
 
 const details = `
 The command gets the task on standard input, and in QUORATE_TASK unless it is very large; also QUORATE_TASK_ID, QUORATE_ATTEMPT
-and QUORATE_TOKEN. With an exit code other than 0 the task is tried again, here or by another worker: after one second, then
+and QUORATE_TOKEN. No line end is added, so in a shell use $(cat), not read.
+With an exit code other than 0 the task is tried again, here or by another worker: after one second, then
 two, and so on; with --once at once. After its last attempt it is a dead letter: quorate queue dead.
 Ctrl-C and SIGTERM end the command, too. The task then goes back into the queue, which is not a failed attempt.
 If this process dies, another worker repeats the task. So let whatever the command changes refuse a lower token than it has
@@ -137,6 +138,7 @@ async function runFor(
     input: text,
     until: { signal: held.signal, graceMs: graceMsOf(ttlMs) },
     suspender: held.suspender,
+    remark: (text) => context.remark(text),
   });
   await held.settle(exitCode);
   return exitCode;
