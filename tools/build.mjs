@@ -93,6 +93,20 @@ const noValidator = {
       : null,
 };
 
+/** The SDK turns Zod's schemas into JSON Schema only for tools, prompts and forms that are written in Zod. Ours are not. @type {import("rolldown").Plugin} */
+const noZodConverter = {
+  name: "no-zod-converter",
+  transform(code, id) {
+    if (!/zod.v4.core.(?:to-json-schema|json-schema-processors)\.js$/.test(id)) return null;
+    const stubbed = code.replaceAll(
+      /^export (const|function) (\w+Processor|toJSONSchema|create\w+Method)\b/gm,
+      (_, kind, /** @type {string} */ name) =>
+        `export const ${name} = ${name.startsWith("create") ? "() => " : ""}leftOut; ${kind} unused_${name}`,
+    );
+    return `${stubbed}\nfunction leftOut() { throw new Error("tools/build.mjs leaves Zod's converter out"); }`;
+  },
+};
+
 /** Stack traces still name functions and classes. */
 const keepingNames = {
   compress: { keepNames: { function: true, class: true } },
@@ -116,7 +130,7 @@ const outputFiles = [
     codeSplitting: false,
     strict: true,
   })),
-  ...(await bundled(["mcp/sdk"], noValidator, {})),
+  ...(await bundled(["mcp/sdk"], [noValidator, noZodConverter], {})),
   ...(await bundled(["cli/commander"], [], { minify: keepingNames })),
   ...(await bundledDeclarations(published.map(nameOf))),
 ];
