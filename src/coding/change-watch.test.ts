@@ -26,6 +26,19 @@ async function watched() {
   return { watch, files, write, end, failOnce: () => changes.mockResolvedValueOnce(undefined) };
 }
 
+test("the shell of a killed host is not blamed, but that of a host out of sight is", async () => {
+  const { watch, write, end } = await watched();
+  using kill = vi.spyOn(process, "kill").mockReturnValue(true);
+  watch.join("ann", 1001);
+  kill.mockImplementation(() => {
+    throw Object.assign(new Error("no such process"), { code: "ESRCH" });
+  });
+  watch.join("bob", 1002);
+  for (const session of ["ann", "bob"]) watch.begin(session, session, undefined);
+  write("a");
+  expect(await end("bob")).toEqual(["a by bob"]);
+});
+
 test("after git has failed, a long shell is not blamed for the edits of other sessions", async () => {
   const { watch, write, end, failOnce } = await watched();
   watch.begin("tests", "bob", undefined);

@@ -1,4 +1,5 @@
 /** Finds the changes in a worktree that no edit tool has made, and who made them, if that is certain. */
+import { processExists } from "../platform/process-exists.ts";
 import { Timer } from "../platform/timer.ts";
 import { editMs } from "./edits.ts";
 import { committedAfter } from "./git.ts";
@@ -18,7 +19,7 @@ interface ToolCall {
   untilMs: number;
   /** The areas of an edit tool. Undefined for a shell, which may change anything. */
   readonly areas: readonly string[] | undefined;
-  /** Drops it, because a host that was killed never reports its end. */
+  /** Drops it, because its host may never report its end. */
   readonly timer: Timer;
 }
 
@@ -36,6 +37,8 @@ export class ChangeWatch {
   readonly #calls = new Map<string, ToolCall>();
   /** For each session in this worktree: the notes that it gets after its next tool call. */
   readonly #notes = new Map<string, readonly string[]>();
+  /** The processes of the sessions' hosts, as far as we see them from here. */
+  readonly #hosts = new Map<string, number>();
   #seen: ReadonlyMap<string, FileStamp> | undefined;
   #seenAtMs = 0;
   #hasGitFailed = false;
@@ -46,7 +49,10 @@ export class ChangeWatch {
     this.tree = tree;
   }
 
-  join(session: string): void {
+  /** `pid`: that of its host. If that runs in a container or on another machine, we can't tell when it ends. */
+  join(session: string, pid?: number): void {
+    if (pid !== undefined && processExists(pid)) this.#hosts.set(session, pid);
+    else this.#hosts.delete(session);
     this.#notes.set(session, this.#notes.get(session) ?? []);
   }
 
@@ -54,6 +60,7 @@ export class ChangeWatch {
   leave(session: string): void {
     this.#dropCalls((call) => call.session === session);
     this.#notes.delete(session);
+    this.#hosts.delete(session);
   }
 
   begin(id: string, session: string, areas: ToolCall["areas"], sinceMs: number = Date.now()): void {
@@ -80,6 +87,8 @@ export class ChangeWatch {
       // A later run of git has covered this call already. So hooks that queue up share one run.
       if (this.#looksBegun > begun) return end();
       this.#looksBegun += 1;
+      // A killed host never reports the end of its shell, which would get the blame for all later changes.
+      for (const [session, pid] of this.#hosts) if (!processExists(pid)) this.leave(session);
       const [before, beforeMs, nowMs] = [this.#seen, this.#seenAtMs, Date.now()];
       const now = await this.tree.changes(before);
       this.#hasGitFailed = now === undefined;

@@ -150,7 +150,7 @@ class HookSession {
     this.#isShell = shellTools.includes(event.tool_name ?? "");
     const areas = editedFiles(event).flatMap((file) => watch.tree.areaOf(resolve(event.cwd, file)) ?? []);
     this.#files = [...new Set(areas)];
-    watch.join(name);
+    watch.join(name, call.pid);
   }
 
   async beforeTool(): Promise<object> {

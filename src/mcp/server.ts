@@ -195,7 +195,8 @@ function unanswered(tool: Tool, limitMs: number): string {
 
 /** The library's hints name options that a model does not have. */
 function hintFor({ code, outcome, hint }: QuorateError, tool: Tool): string {
-  if (code === "DEADLOCK") return "Call leave_area, then take all that you need in one call.";
+  if (code === "DEADLOCK")
+    return "Call leave_area, then take all that you need in one call. Edited files stay yours until they are committed: if these are in the way, ask for less.";
   if (code === "TIMEOUT" && outcome === "notDone")
     // At a gate, "nothing was done" would read as news of the action, which another agent may be running.
     return `${gateTools.includes(tool) ? "Don't run the action now" : "Nothing was done"}. Call again to wait longer.`;

@@ -104,16 +104,20 @@ export const workTools: readonly Tool[] = [
       if (lease) {
         if (context.cancelled.aborted) return lease.release().then(() => wasCancelled);
         const had = [...session.areas.values()].flatMap((own) => own.areas);
-        const repeated = session.areas.get(key);
+        const repeated = session.areas.get(key) ?? lease;
         session.areas.set(key, lease);
-        // Calls that wait together get the same lease.
-        if (repeated !== lease) await repeated?.release();
         // The areas are taken, so the call must not fail with "Nothing was done".
         const holders = await face.list().catch(() => []);
+        const rivals = inOtherWorktrees(holders, session.name, wanted);
+        // Between worktrees the older token wins, so a repeat must not give it up.
+        const keepsOld = rivals.length > 0 && repeated.remainingMs > 0 && session.areas.get(key) === lease;
+        if (keepsOld) session.areas.set(key, repeated);
+        // Calls that wait together get the same lease.
+        if (repeated !== lease) await (keepsOld ? lease : repeated).release();
         return [
           `You have ${wanted.join(", ")}. Call leave_area when you are done there.`,
           ...(shared !== true && anyOverlap(had, wanted) ? [hadBefore] : []),
-          ...firstOf(inOtherWorktrees(holders, session.name, wanted)),
+          ...firstOf(rivals),
         ].join("\n");
       }
       const next =
@@ -189,8 +193,10 @@ export const workTools: readonly Tool[] = [
       const isDone =
         failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
-      session.lostTasks.delete(id);
+      const wasLost = session.lostTasks.delete(id);
       await area?.release();
+      if (failed !== undefined && wasLost)
+        return `Task ${id} had expired, so another agent may have taken it.`;
       if (failed !== undefined)
         return `Task ${id} is given back. It gets another attempt if it has one left.`;
       return isDone === true

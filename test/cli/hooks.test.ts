@@ -468,7 +468,8 @@ test(
     const cwd = join(place.folder, "trees/one");
     await using ann = await host(place.folder, [], "legacy", { CLAUDE_CODE_SESSION_ID: "ann" });
     await using bob = await host(cwd, [], "legacy", { CLAUDE_CODE_SESSION_ID: "bob" });
-    for (const server of [ann, bob]) await server.call("take_area", { areas: ["a.ts"], intent: "x" });
+    // Ann repeats her call, and stays the first.
+    for (const server of [ann, bob, ann]) await server.call("take_area", { areas: ["a.ts"], intent: "x" });
     expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
     expect(await session("ann").edit("a.ts")).toMatch(/"additionalContext":"In another worktree, claude-2/);
   },
