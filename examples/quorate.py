@@ -12,6 +12,7 @@ import threading
 import time
 import uuid
 from contextlib import contextmanager, suppress
+from copy import deepcopy
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, Callable, Iterator, Optional
@@ -113,6 +114,9 @@ class Quorate:
                 error._isSpent = True
             if isUnanswered or isIdle:
                 self._give_back(pid, "POST", f"{path}/withdraw", claim=claim, timeout="1s", seconds=2)
+            elif begun is not None:
+                because = {"because": ascii(error)[:80]}
+                self._give_back(pid, "POST", f"{path}/doubt", because, claim=claim, timeout="1s", seconds=2)
             raise
 
     def _finish(self, path: str, claim: str, receipt: Any) -> Any:
@@ -181,6 +185,8 @@ class Quorate:
         if request[0] == "PUT":
             # Only renew: without its token, a lost lock would be taken again.
             query["token"] = answer["token"]
+        # The action of a gate may change its arguments, and the agents would refuse a renewal with others.
+        request = deepcopy(request)
         lease = Lease(answer.get("token", 0), ttl, asked, lambda: self.ask(*request, **query, seconds=min(ttl / 4, 20)))
         try:
             yield answer, lease

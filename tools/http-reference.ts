@@ -38,7 +38,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 
 - Bodies are JSON, sent with \`Content-Type: application/json\`. A name at the end of a path may have slashes; elsewhere write \`%2F\`.
 - \`Authorization: Bearer TOKEN\` proves [a name and a role](guides/access.md).
-- \`Idempotency-Key\` makes a repeated request count once, at any agent. Requests that acquire a lease, an area or a gate ignore it: repeat those with the same \`claim\`.
+- \`Idempotency-Key\` makes a repeated request count once, at any agent. All clients share the keys, so make them random. Requests that acquire a lease, an area or a gate ignore it: repeat those with the same \`claim\`.
   So do those for shared values, members, transfers, new tokens, logins and hooks.
 - Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. For leases, areas, gates and
   motions, the events with that id come again. So does a transaction or a batch of values that arrived in part. A stream that fails or is denied

@@ -100,6 +100,7 @@ test("leases and gates", async () => {
   await call("GET /v1/gates");
   await call("POST /v1/gates/{name}/finish?claim=one", ["pay"], { receipt: 1 });
   expect(await call("POST /v1/gates/{name}/withdraw?claim=one", ["pay"])).toMatchObject({ withdrawn: false });
+  expect(await call("POST /v1/gates/{name}/doubt?claim=one", ["pay"], {})).toMatchObject({ inDoubt: false });
   await call("GET /v1/gates/{name}", ["pay"]);
   await call("GET /v1/gates/{name}/receipt", ["pay"]);
   await call("GET /v1/gates/{name}/receipt?local", ["pay"]);

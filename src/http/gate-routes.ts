@@ -3,6 +3,7 @@ import * as v from "valibot";
 
 import { asUnknownOutcome, isTemporary } from "../faces/call.ts";
 import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
+import { storedReason } from "../faces/gates/gate-hold.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, newClaim, releaseOnFailure } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
@@ -197,6 +198,25 @@ export const gateRoutes: readonly Route[] = [
             : error;
         });
       return { name, withdrawn: answer.kind === "done" };
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/gates/{name}/doubt",
+    does: "Reports that the action has failed, and may have done a part. The gate is then in doubt at once, and not only once its ttl expires.",
+    query: { claim },
+    body: v.strictObject({ because: v.optional(v.string(), "it failed") }),
+    answer: v.object({ name: v.string(), inDoubt: v.boolean() }),
+    run: async (request) => {
+      const table = request.group().gates;
+      const name = table.named(request.path.name);
+      const argument = { name, claim: request.query.claim, because: storedReason(request.body.because) };
+      const { answer } = await table.commandWithClaim<GateHoldAnswer>(
+        "doubt",
+        argument,
+        checkedCall(request),
+      );
+      return { name, inDoubt: answer.kind === "done" };
     },
   }),
   route({

@@ -282,6 +282,25 @@ test("a gate is free again if its action did nothing, or if the answer to begin 
   expect(await outputOf(program)).toBe("ran\nran");
 });
 
+test("a gate is renewed while its action changes the arguments, and in doubt as soon as that raises", async () => {
+  const program = python(
+    "import json",
+    "ask, bodies = q.ask, []",
+    "def noting(*request, **query):",
+    "  if request[1].endswith('begin'): bodies.append(json.dumps(request[2]))",
+    "  return ask(*request, **query)",
+    "def change(args):",
+    "  args.clear(), bodies.clear()",
+    "  while len(bodies) < 2: time.sleep(0.05)",
+    "  return bodies[-1]",
+    "q.ask = noting",
+    "print(q.once('changed', {'cents': 5}, change, ttl=1.5))",
+    "try: q.once('raised', 1, lambda args: 1 / 0, ttl=3600)",
+    "except ZeroDivisionError: print(ask('GET', '/v1/gates/raised')['kind'])",
+  );
+  expect(await outputOf(program)).toBe('{"args": {"cents": 5}}\ninDoubt');
+});
+
 test("NothingDone of an inner gate does not free the outer one, whose action has begun", async () => {
   const program = python(
     "def fail(args): raise NothingDone()",

@@ -95,10 +95,7 @@ export class GateHold {
   }
 
   async #reportDoubt(error: unknown): Promise<void> {
-    const message = thrownMessage(error)
-      .slice(0, becauseCharactersMax)
-      .replaceAll(/[\p{Surrogate}\0]/gu, "?");
-    const because = message === "" ? "it failed" : message;
+    const because = storedReason(thrownMessage(error));
     // If this does not arrive, the gate goes into doubt when the claim expires.
     await this.#report("doubt", { because }, ordinaryCall).catch(() => {});
   }
@@ -145,4 +142,9 @@ export class GateHold {
     const { answer } = await this.#claim.send<GateHoldAnswer>(command, details, call);
     return answer.kind === "done";
   }
+}
+
+/** Why a gate is in doubt, in a form that the group accepts. */
+export function storedReason(text: string): string {
+  return text.slice(0, becauseCharactersMax).replaceAll(/[\p{Surrogate}\0]/gu, "?") || "it failed";
 }

@@ -30,7 +30,7 @@ export interface AreaOptions extends Omit<Call, "requestId"> {
   readonly intent?: string | undefined;
   /** A shared lock: other clients may hold the areas at the same time, if they also ask with `shared`. Default false. */
   readonly shared?: boolean | undefined;
-  /** Time to live in milliseconds, counted from the last renewal. Renewal is automatic. Default 10,000. */
+  /** Time to live in milliseconds, counted from the last renewal. Renewal is automatic. After a wait in line, the first period may be longer. Default 10,000. */
   readonly ttlMs?: number | undefined;
 }
 
