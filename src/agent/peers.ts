@@ -68,7 +68,7 @@ export class Peers {
           "heard",
           agents.map(({ id, address }) => [id, address]),
         ),
-      decided: (group, index, members) => keys.decided(group, index, members),
+      decided: (group, index, members) => keys.heard(group, index, members),
     });
   }
 

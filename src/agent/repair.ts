@@ -12,7 +12,7 @@ import { ClientPool } from "../client/client-pool.ts";
 import type { RemoteGateway } from "../client/remote-gateway.ts";
 import { publicKeyFrom, publicKeyText } from "../files/cluster-file.ts";
 import type { StatusReport } from "../net/client-wire.ts";
-import type { Cancel, GroupStatus } from "../net/gateway.ts";
+import { type Cancel, type GroupStatus, takesPart } from "../net/gateway.ts";
 import type { Logger } from "../platform/logger.ts";
 import { MemberOrder, type MemberOrderStep } from "../client/member-order.ts";
 import type { Asker } from "../net/identify-peer.ts";
@@ -45,7 +45,7 @@ const repairedAs: Readonly<Record<Part, string>> = {
   removed: "was no member, and stays out until `quorate members add`",
 };
 
-/** A call waits without end for a member that answers. After this time we say so. */
+/** We wait without end for a member that answers, and for a leader. After this time we say so. */
 const unansweredMs = 5000;
 
 export class Repair {
@@ -56,6 +56,7 @@ export class Repair {
   #cancel: Cancel | undefined;
   #timer: NodeJS.Timeout | undefined;
   #complaint = "";
+  #leaderSeenAtMs = performance.now();
   #closed = false;
 
   constructor(options: RepairOptions) {
@@ -155,13 +156,16 @@ export class Repair {
       if (this.#closed) return;
       if (result.kind !== "status") return again();
       const { status } = result;
-      if (status.role !== "leader") return again(status.leader === undefined ? noLeader : undefined);
+      if (status.leader !== undefined) this.#leaderSeenAtMs = performance.now();
+      // Our own return causes a short election.
+      const isLeaderless = performance.now() - this.#leaderSeenAtMs > unansweredMs;
+      if (status.role !== "leader") return again(isLeaderless ? noLeader : undefined);
       this.#cancel = this.#gateway.askAgentReport((report) => {
         if (this.#closed) return;
         if (report === undefined) again();
         // We keep asking: the group may have replaced that member while we were away, and `Inquiry` finds that out.
         else if (this.#refuses(report)) again(unknownLeader(report.agent));
-        else if (this.#isRefusedBy(report)) this.#giveUp();
+        else if (this.#isNameTaken(status, report)) this.#giveUp();
         else then(status);
       });
     });
@@ -173,8 +177,10 @@ export class Repair {
     return agent !== self && key !== undefined && refuses(agent as AgentId, publicKeyFrom(key));
   }
 
-  #isRefusedBy({ agent, key, links }: StatusReport): boolean {
+  #isNameTaken(status: GroupStatus, { agent, key, links, added }: StatusReport): boolean {
     const { self, publicKey } = this.#options;
+    // While the name is free, the leader expects the key of any agent that has shown it one, such as an old folder that still runs.
+    if (!takesPart({ ...status, self }) && added?.includes(self) !== true) return false;
     const expected = agent === self ? key : links?.find(({ id }) => id === self)?.key;
     return expected !== undefined && expected !== publicKeyText(publicKey);
   }
@@ -183,7 +189,7 @@ export class Repair {
   #giveUp(): void {
     const { self, group, logger, done } = this.#options;
     logger.error(
-      `${group}: the group has another ${self}, with another data folder, so this one is not repaired. Stop it, and run \`quorate doctor\`.`,
+      `${group}: the group has another ${self}, with another data folder, so this one is not repaired. Stop it, and move its folder away, unless the other one is a mistake.`,
     );
     this.close();
     done();

@@ -274,3 +274,13 @@ test("the advice for a peer with another key has --group, unless main is its onl
   keys.decided(groupName("orders"), index(1), membersOf([a, b]));
   expect(keys.admit(b, key(2))?.hint).toContain("remove b --group NAME` for each");
 });
+
+test("R106: a report of a second history does not make us forget the key of an added member", () => {
+  const keys = open();
+  const withKey = (fill: number): Members => ({ ...membersOf([a, b]), keys: new Map([[b, key(fill)]]) });
+  keys.decided(main, index(5), withKey(1));
+  keys.heard(main, index(50), membersOf([a, b]));
+  expect(keys.requiredKeyOf(b)).toEqual(key(1));
+  keys.heard(main, index(9), withKey(2));
+  expect(keys.requiredKeyOf(b)).toEqual(key(2));
+});

@@ -132,6 +132,16 @@ export class PeerKeys {
   }
 
   /**
+   * Like `decided`, for a configuration that another agent reports. An added member never becomes a founder again, so we ignore one that
+   * says so: it is of a second history, and would make us forget that member's key (R106).
+   */
+  heard(group: GroupName, index: LogIndex, members: Members): void {
+    const known = this.#groups.get(group)?.members;
+    const isFounderAgain = (id: AgentId): boolean => known?.get(id) !== undefined && !members.keys.has(id);
+    if (![...allMembers(members)].some(isFounderAgain)) this.decided(group, index, members);
+  }
+
+  /**
    * A group must keep its founders' keys after a restart, also before the program has opened it again. Each write covers all
    * groups, so we delay it by a millisecond per group: programs create thousands in a row.
    */

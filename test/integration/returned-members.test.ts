@@ -192,6 +192,22 @@ describe("the repair of a damaged journal", { timeout: 60_000 }, () => {
     expect(await cluster.firstOf(repaired, replaced)).toBe(replaced);
   });
 
+  test("an interrupted repair goes on, although another folder has used its free name", async () => {
+    const cluster = await new Cluster().start();
+    const group = await cluster.client();
+    await group.transferLeadership("agent_3");
+    await group.changeMembers({ agent_2: "removed" });
+    await cluster.agent("agent_2").close();
+    cluster.makeFolder("agent_2");
+    await cluster.run("agent_2", true);
+    await until(() => cluster.isLinked("agent_3", "agent_2"), "the leader has met the other folder");
+    await cluster.agent("agent_2").close();
+    cluster.makeFolder("agent_2");
+    writeFileSync(join(cluster.folderOf("agent_2"), "repairs.json"), JSON.stringify({ main: "voter" }));
+    await cluster.run("agent_2", true);
+    expect(await cluster.firstOf(repaired, replaced)).toBe(repaired);
+  });
+
   test("R106: an agent keeps its journal if the leader is of a second history", async () => {
     const cluster = await new Cluster().start();
     const others = ids.filter((id) => id !== "agent_2");

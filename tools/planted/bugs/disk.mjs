@@ -196,7 +196,7 @@ export const diskBugs = [
     pitfall: 26,
     bug: "a damaged member takes the place of its successor",
     file: "src/agent/repair.ts",
-    text: "this.#isRefusedBy(report)",
+    text: "this.#isNameTaken(status, report)",
     becomes: "false",
     unseen: "no two simulated agents have one name at a time",
     test: "test/integration/returned-members.test.ts",
