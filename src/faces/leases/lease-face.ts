@@ -144,6 +144,8 @@ class Acquisition {
   readonly #places: number;
   /** How long the group keeps its place in line without hearing from it. */
   readonly #waitMs: number;
+  /** Its turn has come, so the holder that the line knows is gone. */
+  #wasGranted = false;
 
   /** Throws `BAD_OPTION`. */
   constructor(table: TableClient, name: string, options: LeaseOptions | undefined) {
@@ -173,7 +175,7 @@ class Acquisition {
         if (lease !== undefined) return lease;
       }
     } catch (error) {
-      if (line?.busy === undefined || claim.leftMs > 0) throw error;
+      if (line?.busy === undefined || this.#wasGranted || claim.leftMs > 0) throw error;
       // Keep the outcome: `giveUpUnlessAnswered` must know whether a request may still be applied.
       const { holder, endsAtMs } = line.busy;
       const remainingMs = endsAtMs - claim.table.client.clock.passedMs();
@@ -234,7 +236,9 @@ class Acquisition {
     const claim = this.#claim;
     const waitMs = this.#waitMs;
     const inLine = { claim, waitMs, index: waiting.index, askedAtMs: waiting.askedAtMs };
+    this.#wasGranted = false;
     const news = await line.wait(inLine, waiting);
+    this.#wasGranted = news !== undefined;
     if (news === undefined || claim.ttlMs > waitMs) return undefined;
     const { index, askedAtMs } = inLine;
     const { token, place } = news;
