@@ -100,6 +100,8 @@ export class ProcessTree {
     // Others in its group may still run after it has ended.
     if (this.#isGroup) found.set(-pid, "own");
     else if (exitCode === null && signalCode === null) found.set(targets.get(pid) ?? pid, "own");
+    // Ctrl-C at a terminal ends a shell before we can look for its children.
+    if (!this.#isGroup) for (const { target, isOrphan } of all) if (isOrphan) found.set(target, "own");
     // The loop also visits what it adds.
     for (const [above, place] of found) {
       for (const { parent, target, leadsSession } of all) {
@@ -118,6 +120,8 @@ interface Process {
   readonly parent: number;
   readonly target: Target;
   readonly leadsSession: boolean;
+  /** It has lost its parent, and is in a process group that we lead. The other commands of a pipeline are children of our shell. */
+  readonly isOrphan: boolean;
 }
 
 /** All except zombies. Empty without `ps`, as on Windows. */
@@ -131,15 +135,17 @@ function processes(): readonly Process[] {
   const { stdout, error } = spawnSync("ps", ["-A", ...columns], options);
   if (error !== undefined) return [];
   const rows = [...stdout.matchAll(/(\d+) +(\d+) +(\d+) +([^Z ]\S*) *(\d*)/g)];
-  const ownGroup = rows.find(([, pid]) => Number(pid) === process.pid)?.[3];
+  const [, , ownParent, ownGroup] = rows.find(([, pid]) => Number(pid) === process.pid) ?? [];
   // We would take our own group for another, and signal the shell that started us.
   if (ownGroup === undefined) return [];
+  const led = new Set(rows.filter((row) => Number(row[3]) === process.pid).map(([, pid]) => pid));
   return rows.map(([, pid, parent, group, state = "", session]) => ({
     pid: Number(pid),
     parent: Number(parent),
     // To `kill`, 0 and -1 mean much more than a group.
     target: group === ownGroup || Number(group) <= 1 ? Number(pid) : -Number(group),
     leadsSession: state.includes("s") || session === pid,
+    isOrphan: led.has(pid) && !led.has(parent) && parent !== ownParent,
   }));
 }
 

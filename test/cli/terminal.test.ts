@@ -1,5 +1,5 @@
 /** Goal: a command is a good job of its shell, also in the background and once its terminal is closed. Method: bash with job control, at a terminal. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 
 import { atTerminal, type Running, Workplace } from "./harness.ts";
@@ -19,6 +19,19 @@ describe.runIf(process.platform === "linux")("at a terminal", () => {
     await shell.end("SIGKILL");
     await vi.waitUntil(() => existsSync("code") && readFileSync("code").length > 0, { timeout: 20_000 });
     expect(readFileSync("code", "utf8")).toBe("7\n");
+  });
+
+  test("after Ctrl-C, a lock waits for the background steps of its script, but not for its own pipeline", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    const step = "(echo runs; until test -e go; do sleep 0.1; done) & wait";
+    const shell = inShell(place, `"$@" lock a -- sh -c '${step}' | (trap "" INT; cat); echo over`);
+    await shell.shows(/runs/);
+    shell.child.stdin!.write("\u0003");
+    await shell.shows(/waits for processes/);
+    writeFileSync("go", "");
+    await shell.exited;
+    expect(shell.stdout).not.toContain("still run");
   });
 
   test("a question takes its answer after Ctrl-Z and fg", async () => {
