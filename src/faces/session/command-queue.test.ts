@@ -30,6 +30,16 @@ describe("the command queue", () => {
     expect(Array.from({ length: 301 }, () => line.shift()).indexOf(ordinary)).toBe(256);
   });
 
+  test("keeps no command once the last caller has left", () => {
+    const [line, one] = [new CommandQueue(), pending()];
+    line.push(one);
+    one.resolve(undefined);
+    line.callerLeft();
+    using take = vi.spyOn(Queue.prototype, "take");
+    expect(line.peek()).toBeUndefined();
+    expect(take).not.toHaveBeenCalled();
+  });
+
   test("drops settled commands behind one that stays", () => {
     const line = new CommandQueue();
     const first = pending();

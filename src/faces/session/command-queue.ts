@@ -36,7 +36,8 @@ export class CommandQueue {
   callerLeft(): void {
     this.#left += 1;
     // Drop settled commands when there are many: the first command may wait for long, and they would pile up behind it.
-    if (this.#left > this.count + 1024) this.putBack([]);
+    // Also when no caller is left: an idle client would keep them, and their signals keep the callers' sockets.
+    if (this.count === 0 || this.#left > this.count + 1024) this.putBack([]);
   }
 
   shift(): PendingCommand | undefined {
