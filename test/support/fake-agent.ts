@@ -90,8 +90,8 @@ export class FakeAgent {
             agent: this.id,
             groups,
             agents: this.agents,
-            ...this.reported,
             ...(status === undefined ? {} : { status }),
+            ...this.reported,
           };
         },
       },

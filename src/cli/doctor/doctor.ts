@@ -26,6 +26,7 @@ import { countsOf, pageLines } from "./printed-findings.ts";
 import { embeddedFindings, reportDataProblem, folderFindings, givenKeysFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
+import { idleFolderFindings } from "./idle-folders.ts";
 import { clusterFindings } from "./cluster-checks.ts";
 import { memberFindings } from "../../client/diagnosis/group-findings.ts";
 import { hasHooks, hostNames } from "../setup/hosts.ts";
@@ -99,6 +100,8 @@ async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): P
     isHere(view.id) ? { ...view, isLocal: true } : view,
   );
   findings.push(...clusterFindings(views, startCommand(folders)));
+  for (const folder of folders)
+    if (folder.lost === undefined) findings.push(...idleFolderFindings(folder, views));
   const groups = new Set(views.flatMap(({ groups: theirs }) => [...theirs.keys()]));
   for (const [at, group] of [...groups].toSorted().entries())
     findings.push(

@@ -138,7 +138,7 @@ async function runFor(
     input: text,
     until: { signal: held.signal, graceMs: graceMsOf(ttlMs) },
     suspender: held.suspender,
-    remark: (text) => context.remark(text),
+    remark: (line) => context.remark(line),
   });
   await held.settle(exitCode);
   return exitCode;

@@ -28,6 +28,14 @@ test("a stopped agent is listed once, although the others that we ask instead na
   expect(views.map(({ id }) => id)).toEqual(["agent_1", "agent_2"]);
 });
 
+test("the others are asked if an agent tells no status, as when it is damaged", async () => {
+  const { agents } = await fakeCluster(2);
+  Object.assign(agents[0]!.reported, { status: undefined });
+  const [damaged, other] = agents.map(({ id, address }) => remotePlace(id, address, undefined));
+  const views = await queryAgents([damaged!], 5000, { others: [other!] });
+  expect(views.map(({ groups }) => groups.size)).toEqual([0, 1]);
+});
+
 test("a stopped agent that is given by its address is listed once, by its name", async () => {
   const { agents, groups } = await fakeCluster(2);
   for (const group of groups) group.members = membersOf(agents.map(({ id }) => id));
@@ -52,14 +60,15 @@ test("a member is asked at the address that others name, if the agent with its n
   const [member, other, replaced] = [agents[0]!, agents[1]!, before.agents[0]!];
   member.agents = other.agents = agents.map(({ id, address }) => ({ id, address }));
   replaced.agents = [{ id: replaced.id, address: replaced.address }];
-  replaced.reported = { key: "old" };
+  const [oldKey, newKey] = ["A".repeat(43), "Q".repeat(43)];
+  replaced.reported = { key: oldKey };
   const places = [replaced, other].map(({ id, address }) => remotePlace(id, address, undefined));
   const askedAt = async (key: string): Promise<string[]> => {
     other.reported = { links: [{ id: member.id, up: true, key }] };
     return (await queryAgents(places, 5000)).map(({ address }) => address);
   };
-  expect(await askedAt("old")).not.toContain(member.address);
-  expect(await askedAt("new")).toContain(member.address);
+  expect(await askedAt(oldKey)).not.toContain(member.address);
+  expect(await askedAt(newKey)).toContain(member.address);
 });
 
 test("the time in which we are suspended does not count against an agent", async () => {

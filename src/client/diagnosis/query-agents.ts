@@ -60,7 +60,12 @@ export async function queryAgents(
   { group, others = [] }: QueryOptions = {},
 ): Promise<readonly AgentView[]> {
   const near = await queryTransitively(places, timeoutMs, group);
-  const isAnswered = near.some(({ report, groups }) => report !== undefined && !waitsToJoin(groups));
+  // A damaged member tells no status until it is repaired.
+  const tellsNone = ({ report, groups }: AgentView): boolean =>
+    groups.size === 0 && report!.groups.some((name) => typeof group !== "string" || name === group);
+  const isAnswered = near.some(
+    (view) => view.report !== undefined && !waitsToJoin(view.groups) && !tellsNone(view),
+  );
   const far = isAnswered ? [] : await queryTransitively(others, timeoutMs, group);
   // `far` may repeat agents of `near`. Keep one that answers at another address: it may be a second agent of that name.
   const isRepeated = (view: AgentView): boolean =>
