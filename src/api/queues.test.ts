@@ -163,3 +163,16 @@ test("work that ends with its handle leaves nothing on the caller's signal", asy
   expect(any).not.toHaveBeenCalled();
   expect(getEventListeners(signal, "abort")).toEqual([]);
 });
+
+test("the event loop turns between tasks that block it, so that the others are renewed and acknowledged", async () => {
+  const tasks = threeMembers().state.queues;
+  await Promise.all(["a", "b", "c", "d"].map(async (to) => tasks.enqueue("mail", { to })));
+  const [ending, events] = [new AbortController(), [] as string[]];
+  const block = (): void => {
+    events.push("task");
+    setImmediate(() => events.push("turn") === 8 && ending.abort());
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+  };
+  await tasks.work("mail", block, { concurrency: 4, ttlMs: aDayMs, signal: ending.signal });
+  expect(events.join(" ")).toMatch(/^task turn task turn task turn task/);
+});

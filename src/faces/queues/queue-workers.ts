@@ -10,6 +10,7 @@ import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
 import { checker, checkSignal, checkWhole, type Checks } from "../options.ts";
 import { stopListeningToAbort, listenToAbort } from "../../platform/signals.ts";
 import type { OnWait } from "./task-claim.ts";
+import { mayBeginTask, nextTurn } from "./turn-share.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
@@ -145,8 +146,10 @@ async function doOneByOne<V extends Json>(
   while (!isOver()) {
     try {
       const task = await claim({ ttlMs, signal, timeoutMs: limits.callTimeoutMsMax }, onWait);
-      // The signal may have aborted while the claim was answered.
-      if (isOver()) await task?.decline();
+      while (task !== undefined && !mayBeginTask(clock)) await nextTurn(clock);
+      // Meanwhile the client may have begun to close, the signal may have aborted, or other tasks may have blocked the renewals.
+      if (task?.isEnding === true) continue;
+      if (isOver() || task?.isUnconfirmed === true) await task?.decline();
       else if (task === undefined) await parked;
       else {
         idle.gotTask();
