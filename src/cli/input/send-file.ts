@@ -1,4 +1,5 @@
 /** Proposes all values of a file, shows the progress, and reports the outcomes. */
+import { idIsTaken } from "../../state/request-ids.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { Json } from "../../state/index.ts";
@@ -104,7 +105,7 @@ function tellUndecided(
     `unknown ${count(unknown.length)}, not decided ${count(failed.length)}, not sent ${count(notSent)}`,
   );
   const refused = failed.filter(({ error }) => error instanceof QuorateError && error.code === "REJECTED");
-  if (refused.length > 0)
+  if (refused.some(({ error }) => failureFrom(error).message.includes(idIsTaken)))
     err.line("Give refused lines other ids: an id stands for one value in the whole group.");
   if (refused.length === unknown.length + failed.length + notSent) return;
   const { withoutId } = decisions;

@@ -97,7 +97,7 @@ export function queueWorkCommand(context: CommandContext): Command {
       }
       const claim = { ttlMs, timeoutMs, answerTimeoutMs, signal: context.interrupts };
       const task = await queues.claim(queue, claim);
-      if (task === undefined) throw noTask(queue);
+      if (task === undefined) throw noTask(queue, timeoutMs);
       const exitCode = await run(task);
       if (exitCode === exitCodes.ok) await acknowledge(task);
       else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
@@ -154,6 +154,7 @@ export async function acknowledge(task: Task): Promise<void> {
   if (!isDone) throw lostFailure(task.signal, "It does not count as done. See: quorate queue");
 }
 
-export function noTask(queue: string): CommandFailure {
-  return refusal("NO_TASK", `There is no task in ${shownText(queue)}.`, "Use --wait to wait for one.");
+export function noTask(queue: string, waitMs: number): CommandFailure {
+  const hint = waitMs > 1 ? "Give a longer --wait, or see: quorate queue" : "Use --wait to wait for one.";
+  return refusal("NO_TASK", `There is no task in ${shownText(queue)}.`, hint);
 }

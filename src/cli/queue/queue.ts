@@ -139,7 +139,7 @@ function enqueueCommand(context: CommandContext): Command {
     const place = requestId === undefined ? "in" : await placeOf(group, queue, id);
     const name = shownText(queue);
     if (place === "over") {
-      const said = `task ${id} is no longer in ${name}: it was done before, or removed`;
+      const said = `task ${id} is no longer in ${name}: it was done before, removed, or retried under a new id`;
       context.result({ queue, id, isOver: true }, [said]);
     } else {
       context.result({ queue, id }, [
@@ -174,7 +174,7 @@ function takeCommand(context: CommandContext): Command {
     async ({ log }, queue: string, options: ConnectionOptions & { readonly wait: number }) => {
       const call = { timeoutMs: options.wait, answerTimeoutMs: options.timeout, signal: context.interrupts };
       const task = await log.state.queues.claim(queue, call);
-      if (task === undefined) throw noTask(queue);
+      if (task === undefined) throw noTask(queue, options.wait);
       // Printed before it is acknowledged: a task may be printed twice, but is never lost.
       const { id, value, key, attempt } = task;
       const ifLost = "The task could not be printed, and goes back into its queue.";

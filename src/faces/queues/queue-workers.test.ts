@@ -79,6 +79,18 @@ describe("a task", () => {
     expect(task).toMatchObject({ value: "a letter", attempt: 1 });
   });
 
+  it("is asked for again if its answer came after its ttl, while the group has time to answer", async () => {
+    const { small, join, during } = world();
+    const ann = join("ann");
+    await during(100, ann.queues.enqueue("mail", "a letter"));
+    const claiming = ann.queues.claim("mail", { ttlMs: 500, timeoutMs: 1, answerTimeoutMs: 5000 });
+    await small.pass(1);
+    ann.isStopped = true;
+    await small.pass(700);
+    ann.isStopped = false;
+    expect(await during(100, claiming)).toMatchObject({ value: "a letter" });
+  });
+
   it("is acknowledged once the worker's connection is back, and only once", async () => {
     const { small, join, during } = world();
     const ann = join("ann");

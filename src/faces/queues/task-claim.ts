@@ -123,9 +123,10 @@ export class TaskClaim<V extends Json> {
     const deadlineMs = this.#deadlineMs;
     // We get no news when another worker's claim expires. It likely has our TTL, so we ask again at least that often.
     const pauseMs = Math.min(workerCheckMs, Math.max(ttlMs, clockTickMs));
-    for (let isFirst = true; ; isFirst = false) {
+    let mustAsk = true;
+    for (;;) {
       const leftMs = deadlineMs - clock.nowMs();
-      if (leftMs <= 0 && !isFirst) return undefined;
+      if (leftMs <= 0 && !mustAsk) return undefined;
       const call = { timeoutMs: Math.max(leftMs, this.#answerTimeoutMs), signal, requestId: "" };
       const askedAtMs = clock.passedMs();
       const { answer, index } = await this.#table.command<ClaimAnswer>("claim", this.#argument, call);
@@ -135,8 +136,11 @@ export class TaskClaim<V extends Json> {
         // The caller has left, or the answer took so long that another worker may have the task. Return it at once, so
         // that no worker waits for it to expire.
         await task.decline();
+        // There is a task, so don't report none while the group still has time to answer.
+        mustAsk = !signal.aborted && clock.nowMs() < deadlineMs + this.#answerTimeoutMs;
         continue;
       }
+      mustAsk = false;
       const newsTimeoutMs = Math.min(pauseMs, answer.dueMs + 1, deadlineMs - clock.nowMs());
       if (newsTimeoutMs <= 0) return undefined;
       await this.#table
