@@ -12,7 +12,6 @@ import threading
 import time
 import uuid
 from contextlib import contextmanager, suppress
-from copy import deepcopy
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, Callable, Iterator, Optional
@@ -36,7 +35,7 @@ class QuorateError(Exception):
 
 
 class NothingDone(Exception):
-    """Raise it from the action of `once` if certainly nothing was done. The next caller may then run the action."""
+    """Raise it from the action of `once` if certainly nothing was done, a new one each time. The next caller may then run the action."""
 
     # It frees only the first gate that it passes: an action around that gate may have done something before.
     _isSpent = False
@@ -102,9 +101,9 @@ class Quorate:
     def once(self, name: str, args: Any, action: Callable[[Any], Any], wait: float = DAY, ttl: float = 30) -> Any:
         """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises, except for `NothingDone`."""
         path, claim, begun = f"/v1/gates/{quote(name, safe='')}", uuid.uuid4().hex, None
-        pid = os.getpid()
+        pid, until = os.getpid(), _now() + wait
         try:
-            with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, claim=claim) as (begun, _):
+            with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, claim=claim, corrects="true") as (begun, _):
                 return begun["receipt"] if begun["kind"] == "alreadyRan" else self._finish(path, claim, action(args))
         except BaseException as error:
             # Without an answer, the gate may be ours all the same. It would go into doubt.
@@ -112,8 +111,14 @@ class Quorate:
             isIdle = isinstance(error, NothingDone) and not error._isSpent
             if isIdle:
                 error._isSpent = True
-            if isUnanswered or isIdle:
-                self._give_back(pid, "POST", f"{path}/withdraw", claim=claim, timeout="1s", seconds=2)
+            # Our own grant may have expired while this process was paused.
+            isInDoubt = begun is None and isinstance(error, QuorateError) and error.found.get("kind") == "inDoubt"
+            if isUnanswered or isIdle or isInDoubt:
+                answer = self._give_back(pid, "POST", f"{path}/withdraw", claim=claim, timeout="1s", seconds=2)
+                if isInDoubt and answer and answer["withdrawn"]:
+                    if _now() < until:
+                        return self.once(name, args, action, until - _now(), ttl)
+                    raise QuorateError("TIMEOUT", "The answer came too late.", "Call again.", "notDone") from None
             elif begun is not None:
                 because = {"because": ascii(error)[:80]}
                 self._give_back(pid, "POST", f"{path}/doubt", because, claim=claim, timeout="1s", seconds=2)
@@ -128,6 +133,8 @@ class Quorate:
             except QuorateError as error:
                 if error.code not in OUTAGES or _now() >= until:
                     detail, hint = "The action has run, but its receipt may not be stored.", "See `quorate gates`."
+                    if error.code == "CONFLICT":
+                        detail, hint = "The action has run, but somebody has settled that it did not.", "It may have run twice."
                     raise QuorateError(error.code, detail, hint, "unknown", {"receipt": receipt}) from error
                 time.sleep(0.5)
 
@@ -177,6 +184,8 @@ class Quorate:
                 if not mayPass or _now() >= until:
                     raise
                 continue
+            finally:
+                _repeats(query)
             # The grant may be as old as the request. After a wait in line, or a pause of this process, ask again.
             if _now() < asked + ttl / 3 or answer.get("kind") == "alreadyRan":
                 break
@@ -185,8 +194,9 @@ class Quorate:
         if request[0] == "PUT":
             # Only renew: without its token, a lost lock would be taken again.
             query["token"] = answer["token"]
-        # The action of a gate may change its arguments, and the agents would refuse a renewal with others.
-        request = deepcopy(request)
+        elif request[1].endswith("/begin"):
+            # After somebody has resolved the gate, `begin` would ask for approval again, or start another run.
+            request, query = ("POST", request[1].removesuffix("begin") + "renew"), {"claim": query["claim"], "ttl": query["ttl"]}
         lease = Lease(answer.get("token", 0), ttl, asked, lambda: self.ask(*request, **query, seconds=min(ttl / 4, 20)))
         try:
             yield answer, lease
@@ -232,6 +242,11 @@ class Quorate:
                 unknown = {"outcome": "unknown"} if sent else unknown
             finally:
                 connection.close()
+            if unknown:
+                _repeats(query)
+        if unknown:
+            # The agent's hint speaks of one try, or of a request id, which the caller does not have.
+            unknown["hint"] = "It may have taken effect: find out before you repeat it. See `quorate doctor`."
         raise QuorateError(**{**problem, **unknown})
 
 
@@ -302,6 +317,12 @@ class _Connection(HTTPConnection):
             self.sock.connect(f"/proc/self/fd/{folder}/{os.path.basename(self._path)}")
         finally:
             os.close(folder)
+
+
+def _repeats(query: dict[str, Any]) -> None:
+    """Only a first request may replace the arguments of a gate. A later one would undo the correction of another caller."""
+    if "corrects" in query:
+        query["corrects"] = "false"
 
 
 def _lost() -> QuorateError:

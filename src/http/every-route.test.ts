@@ -98,6 +98,7 @@ test("leases and gates", async () => {
   await call("POST /v1/gates/{name}/approve?as=ann", ["pay"], { args: 5, runs: 0 });
   await call("POST /v1/gates/{name}/begin?claim=one", ["pay"], args);
   await call("GET /v1/gates");
+  await call("POST /v1/gates/{name}/renew?claim=one", ["pay"]);
   await call("POST /v1/gates/{name}/finish?claim=one", ["pay"], { receipt: 1 });
   expect(await call("POST /v1/gates/{name}/withdraw?claim=one", ["pay"])).toMatchObject({ withdrawn: false });
   expect(await call("POST /v1/gates/{name}/doubt?claim=one", ["pay"], {})).toMatchObject({ inDoubt: false });

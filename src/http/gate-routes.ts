@@ -8,7 +8,7 @@ import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index
 import { askUntil, checkedCall, claiming, newClaim, releaseOnFailure } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
-import { reading, waiting } from "./query.ts";
+import { flag, reading, waiting, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
 import { claim, index, json, next, token } from "./shapes.ts";
 import type { GateRule } from "../state/gate-rules.ts";
@@ -120,7 +120,14 @@ export const gateRoutes: readonly Route[] = [
     path: "/v1/gates/{name}/begin",
     does: "Asks to run an action. On `run`, run it now and call finish. On `alreadyRan`, use the receipt instead. Repeating with the same claim continues the same run.",
     ignoresKey: true,
-    query: claiming,
+    query: {
+      ...claiming,
+      corrects: withDefault(
+        flag,
+        "true",
+        "Under a rule, other arguments replace those that wait for approval. Give false when you repeat a request, so that it can't undo another client's correction.",
+      ),
+    },
     body: v.strictObject({
       args: v.optional(json),
       approvers: v.optional(v.array(v.string())),
@@ -146,6 +153,7 @@ export const gateRoutes: readonly Route[] = [
             { name, claim: own, ttlMs, ...details },
             checkedCall(request),
           ),
+        query,
       );
       const asking = askUntil(
         table,
@@ -159,6 +167,27 @@ export const gateRoutes: readonly Route[] = [
       if (answer.kind === "yours") return { kind: "run", name, claim: own, token: answer.token, ttlMs };
       if (answer.kind === "alreadyRan") return { ...answer, name };
       throw refusalOf(name, answer);
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/gates/{name}/renew",
+    does: "Gives a running action another ttl. Unlike begin, it never starts a new run.",
+    ignoresKey: true,
+    query: { claim, ttl: claiming.ttl },
+    answer: v.object({ name: v.string(), ttlMs: v.number() }),
+    run: async (request) => {
+      const table = request.group().gates;
+      const name = table.named(request.path.name);
+      const argument = { name, claim: request.query.claim, ttlMs: request.query.ttl };
+      const { answer } = await table.commandWithClaim<GateHoldAnswer>(
+        "renew",
+        argument,
+        checkedCall(request),
+      );
+      if (answer.kind === "done") return { name, ttlMs: argument.ttlMs };
+      const hint = "If the action has run, call finish all the same.";
+      throw new HttpError("CONFLICT", `The gate ${name} is not running under this claim.`, hint);
     },
   }),
   route({

@@ -282,23 +282,37 @@ test("a gate is free again if its action did nothing, or if the answer to begin 
   expect(await outputOf(program)).toBe("ran\nran");
 });
 
-test("a gate is renewed while its action changes the arguments, and in doubt as soon as that raises", async () => {
+test("a gate is renewed without its arguments, and in doubt as soon as its action raises", async () => {
   const program = python(
-    "import json",
-    "ask, bodies = q.ask, []",
+    "ask, renewals = q.ask, []",
     "def noting(*request, **query):",
-    "  if request[1].endswith('begin'): bodies.append(json.dumps(request[2]))",
-    "  return ask(*request, **query)",
+    "  answer = ask(*request, **query)",
+    "  if request[1].endswith('renew'): renewals.append(answer['name'])",
+    "  return answer",
     "def change(args):",
-    "  args.clear(), bodies.clear()",
-    "  while len(bodies) < 2: time.sleep(0.05)",
-    "  return bodies[-1]",
+    "  args.clear()",
+    "  while not renewals: time.sleep(0.05)",
+    "  return renewals[0]",
     "q.ask = noting",
-    "print(q.once('changed', {'cents': 5}, change, ttl=1.5))",
+    "print(q.once('changed', {'cents': 5}, change, ttl=6))",
     "try: q.once('raised', 1, lambda args: 1 / 0, ttl=3600)",
     "except ZeroDivisionError: print(ask('GET', '/v1/gates/raised')['kind'])",
   );
-  expect(await outputOf(program)).toBe('{"args": {"cents": 5}}\ninDoubt');
+  expect(await outputOf(program)).toBe("changed\ninDoubt");
+});
+
+test("a caller whose grant has expired during a pause asks again, and corrects only with its first request", async () => {
+  const program = python(
+    "ask, corrects = q.ask, []",
+    "def pausing(*request, **query):",
+    "  if request[1].endswith('begin'): corrects.append(query['corrects'])",
+    "  answer = ask(*request, **query)",
+    "  while len(corrects) == 1 and ask('GET', '/v1/gates/late')['kind'] != 'inDoubt': time.sleep(0.1)",
+    "  return answer",
+    "q.ask = pausing",
+    "print(q.once('late', 1, lambda args: 'ran', ttl=2), corrects[:2])",
+  );
+  expect(await outputOf(program)).toBe("ran ['true', 'false']");
 });
 
 test("NothingDone of an inner gate does not free the outer one, whose action has begun", async () => {

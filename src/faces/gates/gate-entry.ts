@@ -29,17 +29,18 @@ interface Approval {
 
 type Answer = Exclude<EnterAnswer, { readonly kind: "showArguments" }>;
 
-/** Makes the function that sends `enter` for one call. The arguments stay out of the log unless somebody has to approve them. */
+/** Makes the function that sends `enter` for one call. The arguments stay out of the log unless somebody has to approve them. `corrects`: false if the call continues an earlier one. */
 export function entering<Sent extends IndexedAnswer<EnterAnswer>>(
   args: Json,
   approval: Approval,
   send: (details: Details) => Promise<Sent>,
+  { corrects }: { readonly corrects: boolean } = { corrects: true },
 ): () => Promise<Sent & IndexedAnswer<Answer>> {
   let details: Details = {
     hash: hashOf(args),
     ...approvalOf(approval, args),
     knowsRules: true,
-    corrects: true,
+    corrects,
   };
   return async function ask() {
     const sent = await send(details);
@@ -95,7 +96,7 @@ export async function enter(
 export function approversDiffer(name: string, { from, needed }: Approvals): QuorateError {
   return badOption(
     `The gate ${shown(name)} needs approval by ${needed} of ${from.join(", ")}, not by the approvers that you gave.`,
-    "The first call for a gate decides that. Give the same approvers, or none.",
+    "The first call for a gate decides that, or a rule that was set since. Give the same approvers, or none.",
   );
 }
 
