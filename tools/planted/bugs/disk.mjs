@@ -214,6 +214,16 @@ export const diskBugs = [
   },
   {
     pitfall: 26,
+    bug: "a second history makes an agent forget the keys of added members",
+    file: "src/files/peer-keys.ts",
+    text: "if (![...allMembers(members)].some(isFounderAgain)) ",
+    becomes: "",
+    unseen: "links and keys are the real agents' own",
+    test: "src/files/peer-keys.test.ts",
+    title: "R106: a report of a second history does not make us forget the key of an added member",
+  },
+  {
+    pitfall: 26,
     bug: "a follower acknowledges entries before the start of its log",
     file: "src/log/following.ts",
     text: "last < state.log.start ? state.log.start : last",
