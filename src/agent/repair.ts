@@ -11,7 +11,7 @@ import { BackOff } from "../platform/back-off.ts";
 import { ClientPool } from "../client/client-pool.ts";
 import type { RemoteGateway } from "../client/remote-gateway.ts";
 import { publicKeyFrom, publicKeyText } from "../files/cluster-file.ts";
-import type { StatusReport } from "../net/client-wire.ts";
+import { keyKnownAs, type StatusReport } from "../net/client-wire.ts";
 import { type Cancel, type GroupStatus, takesPart } from "../net/gateway.ts";
 import type { Logger } from "../platform/logger.ts";
 import { MemberOrder, type MemberOrderStep } from "../client/member-order.ts";
@@ -177,11 +177,11 @@ export class Repair {
     return agent !== self && key !== undefined && refuses(agent as AgentId, publicKeyFrom(key));
   }
 
-  #isNameTaken(status: GroupStatus, { agent, key, links, added }: StatusReport): boolean {
+  #isNameTaken(status: GroupStatus, report: StatusReport): boolean {
     const { self, publicKey } = this.#options;
     // While the name is free, the leader expects the key of any agent that has shown it one, such as an old folder that still runs.
-    if (!takesPart({ ...status, self }) && added?.includes(self) !== true) return false;
-    const expected = agent === self ? key : links?.find(({ id }) => id === self)?.key;
+    if (!takesPart({ ...status, self }) && report.added?.includes(self) !== true) return false;
+    const expected = keyKnownAs(report, self);
     return expected !== undefined && expected !== publicKeyText(publicKey);
   }
 
@@ -217,7 +217,7 @@ function whyNot(step: Exclude<MemberOrderStep, { readonly kind: "decided" }>): s
   if (step.kind === "tooOld") return "their program is too old";
   if (step.kind === "denied") return "they don't know it as an agent";
   const { refusal } = step;
-  // If they have no leader, the next attempt says so.
+  // `#findLeader` reports a missing leader.
   if (refusal === undefined || refusal.kind === "busy" || refusal.kind === "notLeader") return undefined;
   return refusal.kind === "notReady"
     ? `the leader does not reach ${refusal.agents.join(", ")}, or that program is too old`

@@ -149,6 +149,11 @@ export interface LinkReport {
   readonly key?: string;
 }
 
+/** The key that the reporting agent knows under this name, which may be its own. Undefined if it knows none, or reports no keys. */
+export function keyKnownAs({ agent, key, links }: StatusReport, id: string): string | undefined {
+  return agent === id ? key : links?.find((link) => link.id === id)?.key;
+}
+
 export const statusReport: Layout<StatusReport> = {
   write: (report, head) => head.raw(encodeText(JSON.stringify(report))),
   read(head) {

@@ -6,6 +6,7 @@ import { publicKeyFrom, publicKeyText } from "../../files/cluster-file.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import { readIdentity } from "../../files/data-folder.ts";
 import { refusedPeers } from "../../files/peer-keys.ts";
+import { keyKnownAs } from "../../net/client-wire.ts";
 import { takesPart } from "../../net/gateway.ts";
 import { type FolderPlace, reportDataProblem } from "./folder.ts";
 
@@ -53,5 +54,5 @@ function isNewFounder({ id, report }: AgentView, dataFolder: string): boolean {
 /** The key by which this agent knows the member `id`. Undefined if none of its groups has that member. */
 function memberKeyAt({ report, groups }: AgentView, id: string): string | undefined {
   if (![...groups.values()].some((status) => takesPart({ ...status, self: id }))) return undefined;
-  return report?.agent === id ? report.key : report?.links?.find((link) => link.id === id)?.key;
+  return report && keyKnownAs(report, id);
 }
