@@ -4,12 +4,12 @@ import * as v from "valibot";
 import { asUnknownOutcome, isTemporary } from "../faces/call.ts";
 import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
 import { storedReason } from "../faces/gates/gate-hold.ts";
-import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
+import { gateTopic, type EnterAnswer, type GateHoldAnswer, type Json } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, newClaim, releaseOnFailure } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { flag, reading, waiting, withDefault } from "./query.ts";
-import { route, type Route } from "./route.ts";
+import { type Request, route, type Route } from "./route.ts";
 import { claim, index, json, next, token } from "./shapes.ts";
 import type { GateRule } from "../state/gate-rules.ts";
 
@@ -66,6 +66,19 @@ function refusalOf(
   const { kind, ...found } = answer;
   const [says, hint] = refusals[kind];
   return new HttpError("CONFLICT", `The gate ${name} ${says}.`, hint, { kind, ...found });
+}
+
+/** Sends a command of the gate's holder. `isDone` is false if the claim does not allow it. */
+async function asHolder(
+  request: Request<"{name}", { readonly claim: typeof claim }, v.GenericSchema | undefined>,
+  command: "renew" | "finish" | "doubt",
+  details: Readonly<Record<string, Json>>,
+): Promise<{ readonly name: string; readonly isDone: boolean }> {
+  const table = request.group().gates;
+  const name = table.named(request.path.name);
+  const argument = { name, claim: request.query.claim, ...details };
+  const { answer } = await table.commandWithClaim<GateHoldAnswer>(command, argument, checkedCall(request));
+  return { name, isDone: answer.kind === "done" };
 }
 
 export const gateRoutes: readonly Route[] = [
@@ -177,15 +190,9 @@ export const gateRoutes: readonly Route[] = [
     query: { claim, ttl: claiming.ttl },
     answer: v.object({ name: v.string(), ttlMs: v.number() }),
     run: async (request) => {
-      const table = request.group().gates;
-      const name = table.named(request.path.name);
-      const argument = { name, claim: request.query.claim, ttlMs: request.query.ttl };
-      const { answer } = await table.commandWithClaim<GateHoldAnswer>(
-        "renew",
-        argument,
-        checkedCall(request),
-      );
-      if (answer.kind === "done") return { name, ttlMs: argument.ttlMs };
+      const ttlMs = request.query.ttl;
+      const { name, isDone } = await asHolder(request, "renew", { ttlMs });
+      if (isDone) return { name, ttlMs };
       const hint = "If the action has run, call finish all the same.";
       throw new HttpError("CONFLICT", `The gate ${name} is not running under this claim.`, hint);
     },
@@ -198,12 +205,8 @@ export const gateRoutes: readonly Route[] = [
     body: v.strictObject({ receipt: v.optional(json) }),
     answer: v.object({ name: v.string(), finished: v.literal(true) }),
     run: async (request) => {
-      const table = request.group().gates;
-      const name = table.named(request.path.name);
-      const argument = { name, claim: request.query.claim, receipt: request.body.receipt ?? null };
-      const call = checkedCall(request);
-      const { answer } = await table.commandWithClaim<GateHoldAnswer>("finish", argument, call);
-      if (answer.kind === "done") return { name, finished: true };
+      const { name, isDone } = await asHolder(request, "finish", { receipt: request.body.receipt ?? null });
+      if (isDone) return { name, finished: true };
       const hint =
         "Check the name and the claim. If they are right, it was resolved as not run, and another client may have run it.";
       throw new HttpError("CONFLICT", `The gate ${name} is not held under this claim.`, hint);
@@ -237,15 +240,10 @@ export const gateRoutes: readonly Route[] = [
     body: v.strictObject({ because: v.optional(v.string(), "it failed") }),
     answer: v.object({ name: v.string(), inDoubt: v.boolean() }),
     run: async (request) => {
-      const table = request.group().gates;
-      const name = table.named(request.path.name);
-      const argument = { name, claim: request.query.claim, because: storedReason(request.body.because) };
-      const { answer } = await table.commandWithClaim<GateHoldAnswer>(
-        "doubt",
-        argument,
-        checkedCall(request),
-      );
-      return { name, inDoubt: answer.kind === "done" };
+      const { name, isDone } = await asHolder(request, "doubt", {
+        because: storedReason(request.body.because),
+      });
+      return { name, inDoubt: isDone };
     },
   }),
   route({
