@@ -102,8 +102,10 @@ class Quorate:
         """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises, except for `NothingDone`."""
         path, claim, begun = f"/v1/gates/{quote(name, safe='')}", uuid.uuid4().hex, None
         pid, until = os.getpid(), _now() + wait
+        # After somebody has resolved the gate, a repeated `begin` would ask for approval again, or start another run.
+        asking = {"claim": claim, "corrects": "true", "renewal": f"{path}/renew"}
         try:
-            with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, claim=claim, corrects="true") as (begun, _):
+            with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, **asking) as (begun, _):
                 return begun["receipt"] if begun["kind"] == "alreadyRan" else self._finish(path, claim, action(args))
         except BaseException as error:
             # Without an answer, the gate may be ours all the same. It would go into doubt.
@@ -172,8 +174,8 @@ class Quorate:
             return self.ask(*request, **query) if os.getpid() == pid else None
 
     @contextmanager
-    def _held(self, wait: float, ttl: float, *request: Any, **query: Any) -> Iterator[tuple[Any, Lease]]:
-        """Repeats the request until it is granted, and then in a thread, which renews what it was granted."""
+    def _held(self, wait: float, ttl: float, *request: Any, renewal: str = "", **query: Any) -> Iterator[tuple[Any, Lease]]:
+        """Repeats the request until it is granted, and then in a thread, which renews what it was granted. `renewal`: another path for that."""
         query["ttl"], until = f"{ttl}s", _now() + wait
         while True:
             asked = _now()
@@ -194,9 +196,8 @@ class Quorate:
         if request[0] == "PUT":
             # Only renew: without its token, a lost lock would be taken again.
             query["token"] = answer["token"]
-        elif request[1].endswith("/begin"):
-            # After somebody has resolved the gate, `begin` would ask for approval again, or start another run.
-            request, query = ("POST", request[1].removesuffix("begin") + "renew"), {"claim": query["claim"], "ttl": query["ttl"]}
+        if renewal:
+            request, query = ("POST", renewal), {"claim": query["claim"], "ttl": query["ttl"]}
         lease = Lease(answer.get("token", 0), ttl, asked, lambda: self.ask(*request, **query, seconds=min(ttl / 4, 20)))
         try:
             yield answer, lease
