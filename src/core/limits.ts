@@ -204,7 +204,7 @@ const declared = {
   motionTextBytesMax: 4096, // 4 KiB
   /** state: How long a motion may be open: 30 days. Longer: `BAD_OPTION`. */
   motionMsMax: 2_592_000_000,
-  /** state: Rows of all queues in one state: three per task, and one more for its key and for each task that it waits for. A queue takes one; after its last worker has died, until queues are listed. More: `REJECTED`. */
+  /** state: Rows of all queues in one state: three per task, and one more for its key, its worker and each task that it waits for. A queue takes one; after its last worker has died, until queues are listed. More: `REJECTED`. */
   queueRowsMax: 1_000_000,
   /** state: Idle workers of one queue that are told of new tasks. Others ask every ten seconds. */
   queueWaitersMax: 100,

@@ -5,6 +5,7 @@ import { spyOnSleep } from "../../test/support/spy-on-sleep.ts";
 
 import { until } from "../../test/support/runtime.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
+import { unansweredError } from "../faces/call.ts";
 import type { CheckedCall } from "../faces/options.ts";
 import { TableClient } from "../faces/table-client.ts";
 import { keep } from "./claims.ts";
@@ -252,4 +253,17 @@ test("what a request acquires after it has failed in an outage is given back (S2
     expect(await agent.ask(method, `${path}?wait=3s`, body)).toMatchObject(granted);
     expect([failed["outcome"], failed["requestId"]]).toEqual(["unknown", undefined]);
   }
+});
+
+test("a task loses no attempt if the group has dropped the answer to its claim (S25)", async () => {
+  const agent = await runningAgent();
+  await agent.ask("POST", "/v1/queues/mail/tasks", { value: "a letter" });
+  const spy = vi.spyOn(TableClient.prototype, "command");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(async function (this: TableClient, ...all) {
+    spy.mockRestore();
+    await this.command(...all);
+    throw unansweredError("SESSION_EXPIRED", "unknown");
+  });
+  expect(await agent.ask("POST", "/v1/queues/mail/take")).toMatchObject({ task: { attempt: 1 } });
 });

@@ -1,12 +1,13 @@
 /** Task queues. A worker takes a task, does it, and acknowledges it. */
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import * as v from "valibot";
 
+import type { QuorateError } from "../core/errors.ts";
 import { abortedError, asUnknownOutcome, hasUnknownOutcome } from "../faces/call.ts";
 import { type CheckedCall, ordinaryCall, undoingCall } from "../faces/options.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
-import { askUntil, checkedCall, claiming, newClaim, undoneError, waiterTtlMs } from "./claims.ts";
+import { askUntil, checkedCall, claiming, undoneError, waiterTtlMs } from "./claims.ts";
 import { callOf, readCallOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
@@ -59,18 +60,23 @@ async function claimOrDecline(
   argument: Details,
   call: CheckedCall,
 ): Promise<IndexedAnswer<ClaimAnswer>> {
-  const claim = (how: CheckedCall): Promise<IndexedAnswer<ClaimAnswer>> =>
-    queues.command("claim", argument, { ...how, signal: undefined });
+  const unabortable = { ...call, signal: undefined };
   const decline = async ({ answer }: IndexedAnswer<ClaimAnswer>): Promise<void> => {
     if (answer.kind === "task")
       await queues.command("decline", { ...argument, id: answer.id, token: answer.token }, undoingCall);
   };
-  const claimed = await claim(call).catch((error: unknown) => {
-    if (!hasUnknownOutcome(error) || error.requestId === undefined) throw error;
+  // This declines the task, too, unless the group still follows version 1.
+  const leave = async (): Promise<unknown> => queues.commandWithClaim("leave", argument, undoingCall);
+  const undo = async ({ requestId }: QuorateError): Promise<unknown> => {
+    if (requestId === undefined) return leave();
     // The claim may be applied after an outage of any length. A retry with its request id gets that answer (S25).
-    claim({ ...call, requestId: error.requestId, isInBackground: true })
-      .then(decline)
-      .catch(() => {});
+    const again: CheckedCall = { ...unabortable, requestId, isInBackground: true };
+    return queues.command<ClaimAnswer>("claim", argument, again).then(decline, leave);
+  };
+  const asking = queues.commandWithClaim<ClaimAnswer>("claim", argument, unabortable);
+  const claimed = await asking.catch((error: unknown) => {
+    if (!hasUnknownOutcome(error)) throw error;
+    undo(error).catch(() => {});
     throw undoneError(error);
   });
   if (claimed.answer.kind !== "task" || call.signal?.aborted !== true) return claimed;
@@ -155,7 +161,10 @@ export const queueRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/queues/{name}/take",
     does: "Claims the next task. `task` is `null` if there is none. A retry with the same query and Idempotency-Key gets the same task again, unless that is finished or has expired. Use a new key for each task.",
-    query: claiming,
+    query: {
+      ...claiming,
+      claim: v.pipe(claiming.claim, v.description("Ignored. To retry, send an Idempotency-Key.")),
+    },
     answer: v.object({
       name: v.string(),
       task: v.nullable(
@@ -166,10 +175,13 @@ export const queueRoutes: readonly Route[] = [
       const { query, group, signal } = request;
       const table = group().queues;
       const name = table.named(request.path.name);
-      const worker = newClaim(query.claim ?? (request.requestId && digestOf(request.requestId)));
+      // Requests with the same Idempotency-Key are one worker, and must not decline each other's task.
+      const { requestId: key = "" } = request;
+      const takesOne = key === "";
+      const worker = takesOne ? randomUUID() : (query.claim ?? digestOf(key));
       const ttlMs = query.ttl;
       const waitMs = query.wait ?? 0;
-      const argument = { name, worker, ttlMs, waitMs: Math.min(waitMs, waiterTtlMs) };
+      const argument = { name, worker, takesOne, ttlMs, waitMs: Math.min(waitMs, waiterTtlMs) };
       let answer: ClaimAnswer | undefined;
       try {
         answer = await askUntil(

@@ -128,6 +128,29 @@ describe("a queue", () => {
     expect(queues.dead().tasks).toMatchObject([{ id, attempts: 1 }]);
   });
 
+  it("S25: a worker that takes one task declines it by asking again or leaving; others keep theirs", () => {
+    const queues = new Queues();
+    const [id] = ["a", "b", "c"].map((value) => queues.enqueue(value));
+    const one = { takesOne: true };
+    const unseen = queues.claim("bob", one) as Claimed;
+    const task = queues.claim("bob", one) as Claimed;
+    expect(task).toMatchObject({ id, attempt: 1 });
+    expect([queues.extend(unseen), queues.extend(task)]).toEqual(["lost", "held"]);
+    queues.call("bob", "leave", { name: "mail", worker: "bob", ...one });
+    const next = queues.take("cyd");
+    expect(next).toMatchObject({ id, attempt: 1 });
+    // Neither the former worker nor its own next claim takes it away.
+    queues.claim("bob", one);
+    queues.take("cyd");
+    expect(queues.acknowledge(next)).toBe("held");
+  });
+
+  it("S29: with version 1, a repeated claim takes another task", () => {
+    const queues = new Queues(1);
+    const ids = ["a", "b"].map((value) => queues.enqueue(value));
+    expect(ids.map(() => (queues.claim("bob", { takesOne: true }) as Claimed).id)).toEqual(ids);
+  });
+
   it("S26: tasks of one key are assigned one at a time, without blocking others", () => {
     const queues = new Queues();
     for (const value of ["a1", "a2", "b1", "-", "a3"]) {

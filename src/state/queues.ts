@@ -26,6 +26,7 @@ import {
   tasksThatAre,
   type TaskState,
   valueOf,
+  type Worker,
 } from "./task-queue.ts";
 
 export type QueueState = { readonly [State in TaskState]: number } & {
@@ -98,7 +99,7 @@ export type RemoveAnswer = { readonly kind: "removed" | "absent" };
 
 export const queueParts: TableMachineParts = {
   // Version 2 measures delays in logged time, lets tasks wait for others, and does not count an attempt if its worker shuts
-  // down gracefully.
+  // down gracefully or repeats its claim.
   version: 2,
   since: [1, 2],
   commands: {
@@ -212,14 +213,14 @@ function readAfter(table: Table, name: string, fields: Fields, { index }: TableC
 /** Claims the first ready task. If there is none, the worker is notified within `waitMs` when it should ask again. */
 function claim(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
-  const worker = fields.name("worker");
+  const worker = readWorker(fields, context);
   const ttlMs = fields.integer("ttlMs", 1, limits.leaseMsMax);
   const waitMs = fields.integer("waitMs", 0, limits.leaseMsMax);
   if (table.get(queueKey(name)) === undefined) checkCapacity(table);
   const queue = new TaskQueue(table, name, context);
   const task = queue.claim(worker, ttlMs);
   if (task === undefined) {
-    queue.save(waitMs === 0 ? undefined : { worker, until: context.now + waitMs });
+    queue.save(waitMs === 0 ? undefined : { worker: worker.id, until: context.now + waitMs });
     return {
       kind: "empty",
       dueMs: nextDueMs(table, name, context) ?? limits.leaseMsMax,
@@ -231,13 +232,17 @@ function claim(table: Table, fields: Fields, context: TableContext): Json {
   return { kind: "task", id, value: valueOf(table, name, id), key, attempt, token } satisfies ClaimAnswer;
 }
 
+function readWorker(fields: Fields, { version }: TableContext): Worker {
+  return { id: fields.name("worker"), takesOne: version >= 2 && fields.value("takesOne") === true };
+}
+
 /** For a worker that was assigned the task but has not started it. */
 function decline(table: Table, fields: Fields, context: TableContext): Json {
   return changeClaimed(table, fields, context, (queue, task) => queue.decline(task));
 }
 
 function leave(table: Table, fields: Fields, context: TableContext): Json {
-  const worker = fields.name("worker");
+  const worker = readWorker(fields, context);
   const queue = new TaskQueue(table, fields.name("name"), context);
   queue.leave(worker);
   queue.save();

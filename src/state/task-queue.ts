@@ -7,6 +7,7 @@
  * - one row that orders it: `ready` by enqueueing, `due` by the end of its claim, `later` by the end of its delay,
  *   `dead` and `blocked` by id;
  * - `key`, if it has one, while it is in line: only the first task of a key may be claimed;
+ * - `worker`, while it is claimed by a worker that takes only one task;
  * - `after`, for each unfinished task that it waits for. These may be in other queues.
  */
 import { assert, limits } from "../core/index.ts";
@@ -49,9 +50,17 @@ export interface Task {
   readonly token: number;
   /** The client of the last claim, and when it claimed and last extended, in logged time. Absent in version 1. */
   readonly held?: readonly [holder: string, sinceMs: number, heardAtMs: number];
+  /** The worker of the last claim, if it takes only one task. Otherwise empty or absent. */
+  readonly worker?: string;
   /** For a dead task: why and when it failed. */
   readonly reason: string;
   readonly sinceMs: number;
+}
+
+export interface Worker {
+  readonly id: string;
+  /** It uses this id until it has one task. So it can repeat a claim whose answer the group no longer keeps. */
+  readonly takesOne: boolean;
 }
 
 /** A worker that found no task, and wants to be notified. */
@@ -162,8 +171,9 @@ export class TaskQueue {
   }
 
   /** Claims the first ready task for the worker, which then no longer waits. Undefined if there is none. */
-  claim(worker: string, ttlMs: number): Task | undefined {
-    this.#removeWaiter(worker);
+  claim(worker: Worker, ttlMs: number): Task | undefined {
+    this.#removeWaiter(worker.id);
+    this.#declineUnseen(worker);
     const task = firstOf(this.#table, this.#name, "ready");
     if (task === undefined) return undefined;
     // `save` notifies by how much `ready` has grown. Taking an older task hides one that has just become ready.
@@ -175,10 +185,20 @@ export class TaskQueue {
       attempts: task.attempts + 1,
       dueAt: this.#context.now + ttlMs,
       token: this.#context.nextToken(),
-      ...(this.#isVersion2 && { held: [proposer, time, time] as const }),
+      ...(this.#isVersion2 && {
+        held: [proposer, time, time] as const,
+        worker: worker.takesOne ? worker.id : "",
+      }),
     });
     this.#change(task, claimed);
     return claimed;
+  }
+
+  /** A worker that takes only one task, and asks again or leaves, has not seen the task that it got. */
+  #declineUnseen({ id, takesOne }: Worker): void {
+    const claimed = takesOne ? this.#table.get<Reference>(workerKey(this.#name, id)) : undefined;
+    const task = claimed && taskOf(this.#table, this.#name, claimed.id);
+    if (task !== undefined) this.decline(task);
   }
 
   /** The task, if it is still claimed with this token. */
@@ -259,8 +279,9 @@ export class TaskQueue {
   }
 
   /** Removes a waiting worker. If it was already notified of a task, notifies another one instead. */
-  leave(worker: string): void {
-    if (!this.#removeWaiter(worker) && this.#counts.ready > 0) this.#notifyOne();
+  leave(worker: Worker): void {
+    if (!this.#removeWaiter(worker.id) && this.#counts.ready > 0) this.#notifyOne();
+    this.#declineUnseen(worker);
   }
 
   /**
@@ -367,6 +388,8 @@ export class TaskQueue {
     if (before !== undefined) {
       this.#counts[before.state] -= 1;
       if (this.#isOrdered(before)) this.#table.delete(orderedKey(this.#name, before));
+      if (before.state === "claimed" && before.worker)
+        this.#table.delete(workerKey(this.#name, before.worker));
       if (after === undefined) this.#table.delete(taskKey(this.#name, before.id));
     }
     if (after === undefined) return;
@@ -374,6 +397,8 @@ export class TaskQueue {
     this.#table.setLazily(taskKey(this.#name, after.id), after);
     if (this.#isOrdered(after))
       this.#table.setLazily(orderedKey(this.#name, after), { id: after.id } satisfies Reference);
+    if (after.state === "claimed" && after.worker)
+      this.#table.setLazily(workerKey(this.#name, after.worker), { id: after.id } satisfies Reference);
   }
 
   /** Version 1 has no order of blocked tasks. */
@@ -512,6 +537,10 @@ function valueKey(name: string, id: number): string {
 
 function taskKey(name: string, id: number): string {
   return `task ${name}\0${sortableNumber(id)}`;
+}
+
+function workerKey(name: string, worker: string): string {
+  return `worker ${name}\0${worker}`;
 }
 
 function orderKey(name: string, order: "ready" | "due" | "later" | "dead" | "blocked"): string {

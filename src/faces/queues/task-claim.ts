@@ -53,6 +53,7 @@ export class TaskClaim<V extends Json> {
   readonly #argument: {
     readonly name: string;
     readonly worker: string;
+    readonly takesOne: true;
     readonly ttlMs: number;
     readonly waitMs: number;
   };
@@ -68,6 +69,7 @@ export class TaskClaim<V extends Json> {
     this.#argument = {
       name: table.named(queue),
       worker: client.newRequestId(),
+      takesOne: true,
       ttlMs,
       waitMs: Math.ceil(Math.min(timeoutMs, waitMsMax)),
     };
@@ -129,7 +131,12 @@ export class TaskClaim<V extends Json> {
       if (leftMs <= 0 && !mustAsk) return undefined;
       const call = { timeoutMs: Math.max(leftMs, this.#answerTimeoutMs), signal, requestId: "" };
       const askedAtMs = clock.passedMs();
-      const { answer, index } = await this.#table.command<ClaimAnswer>("claim", this.#argument, call);
+      // A session keeps only so many bytes of answers, and large tasks fill them. With `takesOne`, a repeat costs no attempt (S25).
+      const { answer, index } = await this.#table.commandWithClaim<ClaimAnswer>(
+        "claim",
+        this.#argument,
+        call,
+      );
       if (answer.kind === "task") {
         const task = this.#hold(answer, askedAtMs);
         if (!task.isOver && !signal.aborted) return task;
@@ -167,12 +174,14 @@ export class TaskClaim<V extends Json> {
       if (requestId !== "") await this.#declineAnswerTo(again);
     } catch {
       // The claim may still be applied after the outage (S25). Keep asking in the background, so that the process can end.
-      this.#declineAnswerTo({ ...again, isInBackground: true }).then(() => this.#leave(), ignore);
+      void this.#declineAnswerTo({ ...again, isInBackground: true })
+        .catch(ignore)
+        .then(() => this.#leave());
       return undefined;
     }
-    const { name, worker } = this.#argument;
+    const { name, worker, takesOne } = this.#argument;
     // If this fails, the place in line expires soon.
-    await this.#table.command("leave", { name, worker }, ordinaryCall).catch(ignore);
+    await this.#table.commandWithClaim("leave", { name, worker, takesOne }, ordinaryCall).catch(ignore);
     return undefined;
   }
 

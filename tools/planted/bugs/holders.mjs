@@ -303,6 +303,16 @@ export const holderBugs = [
     title: "S24 to S26: every task is acknowledged once or becomes a dead letter, with version 2",
   },
   {
+    pitfall: 27,
+    bug: "a claim whose answer is no longer kept uses up an attempt",
+    file: "src/faces/queues/task-claim.ts",
+    text: "      takesOne: true,",
+    becomes: "      takesOne: false as true,",
+    unseen: "simulated clients have their own code for that",
+    test: "src/faces/queues/queue-workers.test.ts",
+    title: "loses no attempt if the group has dropped the answer to its claim (S25)",
+  },
+  {
     pitfall: 11,
     bug: "a handle counts a grant's time from the answer",
     file: "src/faces/claim.ts",
