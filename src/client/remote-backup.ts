@@ -223,8 +223,8 @@ function notOpened(
     case "nothing":
       return notDone(
         "DATA_MISSING",
-        `Nothing is decided in the group ${group} yet, so there is nothing to back up.`,
-        "Try again when there is.",
+        `The agent at ${agent} knows of no decision in the group ${group}, so there is nothing to back up.`,
+        "Try again when the group has a leader. If its quorum is lost for good, see `quorate recover`.",
       );
     case "failed":
       if (answer.why.startsWith(lostFileStart)) return unreadable(agent, "the file");

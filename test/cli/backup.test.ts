@@ -229,7 +229,8 @@ describe("backup and restore", { timeout: 60_000 }, () => {
       ["r", from(".quorate", "r")],
       ["again", [...init, "--from", "b", "--gates-from", "r/agent_1"]],
     ] as const) {
-      expect(await place.run(make)).toMatchObject({ code: 0, stderr: "" });
+      const stdout = expect.stringMatching(/The folder's last entry is \d+ (second|minute)s? old/) as unknown;
+      expect(await place.run(make)).toMatchObject({ code: 0, stdout, stderr: "" });
       await place.serve({ data });
       const at = ["--data", data];
       expect(await place.run(["get", "k", ...at])).toMatchObject({ stdout: "1\n" });

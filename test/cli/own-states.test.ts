@@ -206,6 +206,18 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     expect(await run("half", add)).toBe(2);
   });
 
+  test("a restore says that gates of another name need the program, also if only --gates-from has them", async () => {
+    const { place, run, backUp } = setUp();
+    await run("old", async (agent) => {
+      const { state } = agent.group("main", { ...raft, state: { map: map(), refunds: gates() } });
+      await state.map.put("k", 1, slow);
+      await backUp(agent);
+      await state.refunds.once("r", {}, () => 1);
+    });
+    const { stdout } = await place.run(["restore", "saved", "--data", "later", "--gates-from", "old"]);
+    expect(stdout).toContain("Your own program has to host the group main");
+  });
+
   test("S32: a restore keeps machines with built-in names, takes later gates of any name, and ends old watches", async () => {
     const { place, run, backUp } = setUp();
     const state = { areas: counter, config: map<number>(), unused: map<number>(), refunds: gates() };

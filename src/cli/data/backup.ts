@@ -72,7 +72,7 @@ async function sourceOf(options: BackupOptions, context: CommandContext): Promis
     backUpTo: async (path) =>
       withProgress(context, async (tell) => {
         tell("taking a snapshot");
-        return backUp({
+        const taken = await backUp({
           path,
           existing: options.force === true ? "replace" : "keep",
           ...reach,
@@ -83,6 +83,12 @@ async function sourceOf(options: BackupOptions, context: CommandContext): Promis
           machines: stockMachines(),
           ...backupFollower(tell, context),
         });
+        // After a crash, an agent learns only from a leader how much of its log is decided.
+        if (status !== undefined && status.leader === undefined && status.last > taken.snapshot.index)
+          context.note(
+            `The log of ${status.self} goes on to entry ${count(status.last)}, which may have been acknowledged. \`quorate recover\` keeps all of it.`,
+          );
+        return taken;
       }),
   };
 }

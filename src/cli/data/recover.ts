@@ -92,7 +92,8 @@ also the other survivors: quorate init --join, quorate members add.`,
     context.result({ agent, cluster, groups: groups.map(jsonOf), unmoved, unasked, changed: true }, [
       ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
       ...unmoved.map(
-        (group) => `${group} may give out lost versions again: restart its clients, so that they read anew.`,
+        (group) =>
+          `${group} may give out lost versions and task ids again: restart its clients, or back it up now and restore that.`,
       ),
       ...doubtLines(survivor, answers, "If it is of the old cluster, stop it now."),
       `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
@@ -144,7 +145,8 @@ function doubtLines(
   { unasked, refusing, lacked }: MemberAnswers,
   ifRefusing: string,
 ): readonly string[] {
-  const save = "Save that before you give up the others: quorate backup FILE --local --group NAME";
+  const save =
+    "Before you give up the others, recover one of them too, and save that: quorate backup FILE --group NAME";
   return [
     ...[...unasked].map(
       ([id, why]) => `${id} was not asked: ${why}${refusing.includes(id) ? ` ${ifRefusing}` : ""}`,

@@ -2,13 +2,18 @@ import type { Command } from "commander";
 
 import { groupDefault } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
-import { openBackup, readBackup, type BackupReport } from "../../files/backup/backup-file.ts";
+import {
+  openBackup,
+  readBackup,
+  type BackupReport,
+  type ReadBackup,
+} from "../../files/backup/backup-file.ts";
 import { addLaterActions } from "../../files/backup/later-state.ts";
 import { restoreInto } from "../../files/backup/restore.ts";
 import { KindsFile } from "../../files/kinds-file.ts";
 import { inspectSurvivor } from "../../files/recover.ts";
 import { requireVacant } from "../../files/new-folder.ts";
-import { stockMachines } from "../../platform/stock-machines.ts";
+import { stockKindOf, stockMachines } from "../../platform/stock-machines.ts";
 import { standardKinds } from "../../state/machines.ts";
 import { described, lastEntryMs, factsOf } from "./backup.ts";
 import {
@@ -125,14 +130,13 @@ async function intoDatabase(
 }
 
 /** Warns about actions that may run a second time, because the backup is older than their result. */
-function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): readonly string[] {
-  const lastMs = lastEntryMs(snapshot);
-  const at = new Date(lastMs).toISOString().slice(0, 19).replace("T", " ");
-  const old = `The backup's last entry is ${age(Date.now() - lastMs)} old, of ${at} UTC. Later decisions are missing`;
+function missingDecisions({ report, end }: ReadBackup, gatesFrom?: string): readonly string[] {
+  const old = `The backup's last entry is ${howOld(lastEntryMs(report.snapshot))}. Later decisions are missing`;
   if (gatesFrom !== undefined)
     return [
       `${old}, except for gates, tasks, statements, roles and request ids: those come from ${gatesFrom}.`,
       "They replace those of the backup. Make sure that the folder is of the same group, and was not restored from an older backup: after a later snapshot, that can't be checked.",
+      `The folder's last entry is ${howOld(end.time / 1000)}. Actions and tasks that other agents settled later would run again.`,
     ];
   return [
     `${old}:`,
@@ -140,6 +144,10 @@ function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): reado
     "Tokens, roles and statements that were revoked since then count again.",
     "If an old agent's data still exists, take all these over from it: repeat this with --gates-from <folder>",
   ];
+}
+
+function howOld(ms: number): string {
+  return `${age(Date.now() - ms)} old, of ${new Date(ms).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
 
 export interface BackupToRestore {
@@ -177,7 +185,7 @@ export async function backupToRestore(
     });
     return later === undefined ? read : addLaterActions(read, later, recorded() ?? stockMachines());
   });
-  const warnings = [...missingDecisions(backup.report, gatesFrom)];
+  const warnings = [...missingDecisions(backup, gatesFrom)];
   if (later !== undefined && !isExact)
     warnings.push(
       `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
@@ -186,6 +194,7 @@ export async function backupToRestore(
   const needsProgram =
     group !== groupDefault ||
     backup.lacked.length > 0 ||
+    Object.entries(recorded() ?? {}).some(([name, machine]) => stockKindOf(machine) !== name) ||
     backup.report.machines.some((name) => !standardKinds.has(name));
   if (needsProgram)
     warnings.push(
