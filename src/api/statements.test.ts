@@ -40,7 +40,7 @@ async function group(mechanism: "raft" | "pbft" = "raft") {
   const [{ state: ann }, { state: bob }, { state: cyd }, { state: bot }] = handles;
   const certificate = async (of = bot, at?: "local"): Promise<Uint8Array> =>
     ((await of.statements.certify(about, policy, { at })) as { certificate: Uint8Array }).certificate;
-  return { ann, bob, cyd, bot, certificate, keys: await ann.statements.keys() };
+  return { log: first, ann, bob, cyd, bot, certificate, keys: await ann.statements.keys() };
 }
 
 function signed(by: string, number: number, signer: Signer, more: object = {}): SignedEnvelope {
@@ -282,7 +282,7 @@ describe("a gate", () => {
   );
 
   test("S50: that wants a certificate runs only while others affirm the hash in its arguments", async () => {
-    const { ann, bob, cyd, bot, keys } = await group();
+    const { log, ann, bob, cyd, bot, keys } = await group();
     // Anybody could have said this in her name.
     await ann.statements.affirm(about);
     await bot.gates.once("release:no", { sha256: about.subject.sha256 }, () => {}, {
@@ -299,6 +299,10 @@ describe("a gate", () => {
     };
     await expect(bot.gates.once("release:1", { version: 1 }, early)).rejects.toThrow("sha256");
     expect(await release(early)).toMatchObject({ kind: "asked", needed: 2, statements: /^still needs 2 of/ });
+    // The log must not show it as entered.
+    const entered: boolean[] = [];
+    for await (const { names, applied } of log.history()) if (names[0] === "release:1") entered.push(applied);
+    expect(new Set(entered)).toEqual(new Set([false]));
     await Promise.all([bot, ann].map(async (each) => each.statements.affirm(about)));
     expect(await release(early)).toMatchObject({ kind: "asked", needed: 1 });
     const { id } = await bob.statements.affirm(about);

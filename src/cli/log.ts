@@ -41,8 +41,12 @@ export function logCommand(context: CommandContext): Command {
     // Catch up first: the agent may lag behind the group.
     await unlessEnded(log.ready(call));
     let count = 0;
+    let unknown = 0;
     for await (const logged of log.history({ from, follow, signal: call.signal })) {
-      if (!isWanted(logged)) continue;
+      if (!isWanted(logged)) {
+        if (by !== undefined && logged.via === "unknown" && isWanted({ ...logged, proven: by })) unknown += 1;
+        continue;
+      }
       count += 1;
       context.result(logged, [lineOf(logged)]);
       await context.printers.out.drained();
@@ -50,6 +54,10 @@ export function logCommand(context: CommandContext): Command {
     if (context.interrupts.aborted && follow !== true)
       throw interruption("Interrupted before the end of the log.", "Continue with --from.");
     if (count === 0 && !context.json) context.printers.err.line("The log has no such commands.");
+    if (unknown > 0)
+      context.printers.err.line(
+        `Left out: ${unknown} whose client's proven name is unknown. To see them, repeat this without --by.`,
+      );
   });
 }
 

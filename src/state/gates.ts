@@ -119,6 +119,7 @@ export const gateParts: TableMachineParts = {
       "inDoubt",
       "refused",
       "showArguments",
+      "uncertified",
     ],
     renew: ["lost"],
     finish: ["lost"],

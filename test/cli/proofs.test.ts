@@ -48,6 +48,10 @@ describe("proofs", { timeout: 120_000 }, () => {
     await place.json(["propose", '{"machine":"map","command":"AAEAayJ2Ig"}', "--request-id", "posing"]);
     const posing = await place.run(["cert", "get", "--request-id", "posing", "--out", "posing.cert"]);
     expect(posing.stdout).toMatch(/decided: {.*"AAEAayJ2Ig"/);
+    // A transaction that failed must not read as a write.
+    await place.run(["transact", "--if", "model=999", "--put", "pay=500", "--request-id", "late"]);
+    const late = await place.run(["cert", "get", "--request-id", "late", "--out", "late.cert"]);
+    expect(late.stdout).toContain("decided: if the version of model is 999: pay = 500");
     expect(await refusalOf(place, "cert", "get", "nobody")).toContain("NO_SUCH_KEY");
     expect(await refusalOf(place, "cert", "get", "--index", "1")).toContain("one of the group's own");
     expect(await refusalOf(place, "cert", "get")).toContain("Name one decision.");

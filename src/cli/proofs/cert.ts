@@ -26,6 +26,7 @@ import { unreachable } from "../../core/assert.ts";
 import { unlessMalformed } from "../../core/errors.ts";
 import { decodeText } from "../../core/text.ts";
 import { decodeJson, mapCommandCodec, recordKey, recordValue, type MapCommand } from "../../state/index.ts";
+import { keysOf } from "../../state/needs.ts";
 import { shownText } from "../input/values.ts";
 import { type OutOptions, proofLines, saveFile, withOut } from "./save-certificate.ts";
 import { subjectOf } from "./subject.ts";
@@ -37,6 +38,8 @@ interface GetOptions extends OutOptions {
 }
 
 type Valid = Extract<CertificateVerdict, { kind: "valid" }>;
+
+const askAnother = "Ask another one: --agent <host:port>.";
 
 export function certCommand(context: CommandContext): Command {
   const command = newCommand("cert", "prove a decision to others (pbft)", [
@@ -68,6 +71,13 @@ function getCommand(context: CommandContext): Command {
     await using host = await connectThrough(reachOf(options), call);
     const bytes = await host.group(groupDefault, { mechanism: "pbft" }).certificateOf(decision, call);
     const verdict = verifiedCertificate(bytes, options, context);
+    // A lying agent can send a valid certificate of another decision.
+    if (
+      key === undefined
+        ? requestId !== undefined && requestId !== verdict.requestId
+        : !changesKey(verdict, key)
+    )
+      throw invalidProof("The agent's certificate", "it is about another decision", askAnother);
     if (!saveFile(bytes, options, context)) return;
     context.result({ file: out, text: commandText(verdict), ...verdict }, [
       `${out}:`,
@@ -89,8 +99,7 @@ function verifiedCertificate(bytes: Uint8Array, { data, agent }: GetOptions, con
   const path = agent.length > 0 ? undefined : membersFileNear(data ?? findDataFolder());
   const members = path === undefined ? encodeSigners(signersInCertificate(bytes)) : readFileSync(path);
   const verdict = verifyCertificate(bytes, { members });
-  if (verdict.kind !== "valid")
-    throw invalidProof("The agent's certificate", verdict.why, "Ask another one: --agent <host:port>.");
+  if (verdict.kind !== "valid") throw invalidProof("The agent's certificate", verdict.why, askAnother);
   if (path === undefined)
     context.remark(
       "Checked only with keys that the agent sent. To trust it: quorate cert verify FILE --members cluster.json",
@@ -161,12 +170,21 @@ function verdictLines(verdict: Valid): string[] {
   ];
 }
 
-function commandText({ machine, value }: Pick<Valid, "machine" | "value">): string {
-  if (machine !== "map") return shownText(value);
+function commandText(verdict: Valid): string {
+  const command = mapCommandIn(verdict);
+  return (command && unlessMalformed(() => mapCommandText(command))) ?? shownText(verdict.value);
+}
+
+function changesKey(verdict: Valid, key: string): boolean {
+  const command = mapCommandIn(verdict);
+  return command !== undefined && unlessMalformed(() => keysOf(command).includes(key)) === true;
+}
+
+function mapCommandIn({ machine, value }: Valid): MapCommand | undefined {
+  if (machine !== "map") return undefined;
   const { command } = value as { readonly command: string };
   // Another group may use the name "map" for a machine of its own.
-  const bytes = Buffer.from(command, "base64url");
-  return unlessMalformed(() => mapCommandText(mapCommandCodec.decode(bytes))) ?? shownText(value);
+  return unlessMalformed(() => mapCommandCodec.decode(Buffer.from(command, "base64url")));
 }
 
 function mapCommandText(command: MapCommand): string {
@@ -177,8 +195,13 @@ function mapCommandText(command: MapCommand): string {
       return `delete ${shownText(decodeText(command.key))}`;
     case "cas":
       return `${recordText(command.record)}, if its version is ${command.expectedVersion}`;
-    case "transact":
-      return command.writes.map(mapCommandText).join("; ");
+    case "transact": {
+      const writes = command.writes.map(mapCommandText).join("; ");
+      const conditions = command.compares.map(
+        ({ key, expectedVersion }) => `the version of ${shownText(decodeText(key))} is ${expectedVersion}`,
+      );
+      return conditions.length === 0 ? writes : `if ${conditions.join(" and ")}: ${writes}`;
+    }
     default:
       return unreachable(command);
   }
