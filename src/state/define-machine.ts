@@ -119,10 +119,12 @@ const headLayout: Layout<{ version: number; index: number; time: number }> = str
 });
 
 /** Whether a snapshot with this first piece and size has the format of {@link machineFrom}. */
-export function isPlainSnapshot(first: Uint8Array, byteLength: number): boolean {
+export function isPlainSnapshot(first: Uint8Array, byteLength: number, version?: number): boolean {
   const reader = new ByteReader(first);
   const restBytes = unlessMalformed(() => {
-    decode(headLayout, reader.bytes());
+    const head = decode(headLayout, reader.bytes());
+    // A map's snapshot begins with an index, which can look like the length of this head.
+    if (version !== undefined && head.version !== version) return undefined;
     return reader.uint32() - reader.rest().length;
   });
   return restBytes === byteLength - first.length;

@@ -38,6 +38,15 @@ describe("a snapshot", () => {
     return log;
   };
 
+  it("of a map does not pass for that of a custom machine, at any index", () => {
+    const log = withMap();
+    const session = log.open(5);
+    for (let request = 1; request < 40; request++) {
+      log.command(session, request, mapCommands.put("k", value("x")));
+      expect(runToEnd(inspectingSnapshot(log.state.snapshot())).custom).toEqual([]);
+    }
+  });
+
   it("S11: that is damaged anywhere is rejected, and changes nothing", () => {
     const [whole] = recut(sample().state.snapshot(), 1 << 20) as [Uint8Array];
     const kept = withMap();

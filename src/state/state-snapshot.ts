@@ -163,7 +163,7 @@ export function* inspectingSnapshot(pieces: Iterable<Uint8Array>): Steps<StateRe
       if (reader.shouldPause()) yield;
     }
     machines.push(machine);
-    if (first !== undefined && isPlainSnapshot(first, byteLength)) custom.push(machine.name);
+    if (first !== undefined && isPlainSnapshot(first, byteLength, machine.version)) custom.push(machine.name);
   }
   reader.end();
   return { ...head, machines, custom };

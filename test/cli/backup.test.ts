@@ -217,6 +217,11 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     expectRefused(await place.run(from(".quorate", "r")), 1, "DATA_LOCKED");
     expect(await up.end()).toBe(0);
     expectRefused(await place.run(from("nowhere", "r")), 1, "DATA_MISSING");
+    expectRefused(
+      await place.run(from("postgres://ann:secret@127.0.0.1/db", "r")),
+      2,
+      "can't read a database",
+    );
 
     const without = await place.run(["restore", "b", "--data", "without"]);
     expect(without.stdout).toMatch(

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 
 import { groupDefault } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
+import { isDatabaseUrl } from "../../database/url.ts";
 import {
   openBackup,
   readBackup,
@@ -39,7 +40,7 @@ import type { GroupChoice } from "../../files/cluster-file.ts";
 import { dataHint, upFolder } from "../places.ts";
 import { backupFollower, withProgress } from "../terminal/progress.ts";
 import { age } from "../../platform/numbers.ts";
-import { refusal } from "../failure.ts";
+import { refusal, usageFailure } from "../failure.ts";
 
 interface RestoreOptions extends GroupChoice {
   readonly data?: string;
@@ -209,6 +210,11 @@ export async function backupToRestore(
 
 /** The data folder with the most recent log, of the agents in `folder` or of the single agent there. */
 async function newestOf(folder: string, name: string): Promise<string> {
+  if (isDatabaseUrl(folder))
+    throw usageFailure(
+      "--gates-from can't read a database.",
+      "Start a replica on it, take a new backup, and restore that. If it went back in time, run `quorate recover` first.",
+    );
   let newest: { readonly path: string; readonly term: number; readonly last: number } | undefined;
   for (const path of dataFoldersIn(folder)) {
     refuseWithPbft("restore", clusterFileIfAny(path)?.mechanism);
