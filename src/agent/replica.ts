@@ -17,6 +17,7 @@ import { openEngine } from "../database/url.ts";
 import { HeadWatch, restoring } from "../database/watch.ts";
 import { leaseMs, offlineLeaseMs, Writer } from "../database/writer.ts";
 import { checkTuning } from "../driver/group-options.ts";
+import { readIdentity } from "../files/data-folder.ts";
 import { completeRecovery } from "../files/recover.ts";
 import { unmovedGroups } from "../files/recoveries.ts";
 import { DiskError } from "../journal/disk.ts";
@@ -55,6 +56,8 @@ export class Replica {
   /** Groups that `#agent` must not host, because their recovery is not complete. */
   #unmoved: readonly GroupName[] = [];
   #standby: Standby | undefined;
+  /** The latest copy of the files, also while this replica is active. */
+  #copy: LocalCopy | undefined;
   #firstLoad: Promise<void> | undefined;
   /** When it last logged that a load failed. */
   #warnedAtMs = -Infinity;
@@ -109,6 +112,15 @@ export class Replica {
 
   get isActive(): boolean {
     return this.#agent !== undefined;
+  }
+
+  /** The folder's cluster. Undefined while we have no copy that names it. */
+  readCluster(): Uint8Array | undefined {
+    try {
+      return this.#copy && readIdentity(this.#copy.path).cluster;
+    } catch {
+      return undefined;
+    }
   }
 
   /** Hosts a group from now on, whenever this replica is active. Throws as `AgentRuntime.host` does. */
@@ -187,7 +199,8 @@ export class Replica {
     }
     if (this.#standby?.copy.isLost !== false) {
       this.#standby?.[Symbol.dispose]();
-      this.#standby = new Standby(await LocalCopy.open(this.#engine), {
+      this.#copy = await LocalCopy.open(this.#engine);
+      this.#standby = new Standby(this.#copy, {
         groups: this.#groups,
         closing: this.#closing.signal,
         failed: (group, error) => this.#warnCold(group, error),

@@ -32,8 +32,14 @@ export class ReplicaHost extends ClientHost {
     };
     const replica = await Replica.start({ ...options, onFatal });
     const { address, credentials } = replica;
-    const pool = new ClientPool({
+    const pool: ClientPool = new ClientPool({
       agents: [address],
+      // A standby passes us on to the port of the last active replica, which a stranger may have by now (E8).
+      listedBy: replica.readCluster(),
+      acceptsNewClusterAt: () => {
+        const cluster = replica.readCluster();
+        return cluster !== undefined && pool.isForeign(cluster);
+      },
       credentials,
       token,
       name: options.id,

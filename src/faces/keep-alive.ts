@@ -194,6 +194,9 @@ export class KeepAlive {
     const nowMs = this.#clock.passedMs();
     this.#endIfLate(nowMs, this.#mayRenewLate);
     this.#lookedAtMs = nowMs;
+    // The database has gone back in time. After its recovery, another client can get the claim at once.
+    if (this.#options.client.closedBecause?.code === "DIVERGED")
+      this.end("may have been lost with the group's data");
     if (this.#endedBecause !== undefined) return;
     // A cluster that has replaced ours may not know the lease, so we ask it now.
     const isReplaced = this.#clusterChanges !== this.#options.client.clusterChanges;

@@ -19,6 +19,7 @@ import { type Database, soakReplicas } from "../soak/replicas.ts";
 import { missingPackage } from "../support/debian.ts";
 import { silentLogger } from "../../src/platform/logger.ts";
 import pg from "pg";
+import { freePort } from "../support/ports.ts";
 import { rejectionOf } from "../support/rejection-of.ts";
 import { makeMissingKeys } from "../../src/cli/keys/key-folder.ts";
 
@@ -284,6 +285,37 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await using third = await Agent.start({ id: "c", dataDir: data });
     third.group();
     expect((await map.get("who", slow))?.value).toBe("ours");
+  });
+
+  test("E8: keeps a standby's own handles from another cluster at the port of the active replica", async () => {
+    const dataDir = urls.Postgres();
+    await using place = new Workplace();
+    const port = `${await freePort()}`;
+    const active = place.start(["up", "--data", dataDir, "--port", port]);
+    await active.shows(/active at/);
+    await place.json(["put", "who", "ours", "--data", dataDir]);
+    await using standby = await Agent.start({ id: "b", dataDir });
+    // The standby passes connections on until the lease is over.
+    await active.end("SIGKILL");
+    await using stranger = await Agent.start({
+      id: "s",
+      dataDir: urls.Postgres(),
+      listen: `127.0.0.1:${port}`,
+    });
+    await stranger.group().state.map.put("who", "theirs", slow);
+    expect((await standby.group().state.map.get("who", slow))?.value).toBe("ours");
+  });
+
+  test("E5: that is rolled back ends the leases of its clients at once", async () => {
+    await postgres.query("CREATE DATABASE leasing");
+    const dataDir = postgres.url.replace(/postgres$/, "leasing");
+    await using agent = await Agent.start({ id: "a", dataDir, onFatal: () => {} });
+    const own = await agent.group().state.leases.acquire("own", { ttlMs: 3_600_000 });
+    await using client = await connect({ data: dataDir, ...slow });
+    const other = await client.group().state.leases.acquire("other", { ttlMs: 3_600_000 });
+    await sqlAt(dataDir, "UPDATE quorate_heads SET number = 1");
+    await vi.waitUntil(() => own.signal.aborted && other.signal.aborted, 30_000);
+    expect(String(own.signal.reason)).toContain("may have been lost with the group's data");
   });
 
   test("is not replaced by an empty one if its head or its tables are gone", async () => {
