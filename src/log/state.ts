@@ -112,6 +112,7 @@ export interface IdleState {
 /** A leadership transfer in progress; see `transfer.ts`. */
 export interface Transfer {
   readonly to: AgentId;
+  readonly beganAt: Micros;
   /** The leader gives up at this time. */
   readonly endsAt: Micros;
   /** The end of the log. Nothing is appended during the transfer. */

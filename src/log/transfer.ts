@@ -27,7 +27,7 @@ export function transferLeadership(state: LogState, to: AgentId | undefined): { 
       return { kind: "notReady", agents: silent };
   }
   const endsAt = (state.now.monotonic + state.electionTimeoutMax + timeForSyncs(state)) as Micros;
-  role.transfer = { to: target.id, endsAt, last: state.log.last };
+  role.transfer = { to: target.id, beganAt: state.now.monotonic, endsAt, last: state.log.last };
   sendCampaignNow(state, role, target);
   return { kind: "accepted" };
 }
@@ -59,9 +59,16 @@ function isAvailable(state: LogState, leading: LeaderState, peer: Progress | und
 
 /** Asks the successor to campaign once it has the whole log. Voters then ignore their pledges: the lease ends (R44). */
 export function sendCampaignNow(state: LogState, leading: LeaderState, peer: Progress): void {
-  if (peer.matched < state.log.last) return;
+  if (peer.matched < state.log.last || !couldElect(state, leading)) return;
   leading.lease.isRevoked = true;
   state.send(peer.id, { kind: "campaignNow", term: state.term });
+}
+
+/** With flexible quorums: whether an election quorum has answered since the transfer began. Voters may have hung just before. */
+function couldElect({ members, self }: LogState, { peers, transfer }: LeaderState): boolean {
+  const { beganAt } = present(transfer, "a transfer is in progress");
+  const hasAnswered = (id: AgentId): boolean => id === self || (peers.get(id)?.heardAt ?? 0) >= beganAt;
+  return members.quorums === undefined || jointVoteResult(members, hasAnswered) === "won";
 }
 
 /** At each beat: repeats the request, which may be lost, or abandons a transfer that takes too long. */

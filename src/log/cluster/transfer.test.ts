@@ -35,6 +35,25 @@ describe("from one leader to the next", () => {
     expect(leads(cluster.agent(2))).toBe(true);
   });
 
+  test.runIf(mechanism === "paxos")(
+    "R40: nor if the voters that could elect the successor have just hung",
+    () => {
+      const cluster = started({ voters: 5, quorums: { replicationQuorum: 2, electionQuorum: 4 } });
+      cluster.run(100);
+      for (const number of [4, 5]) cluster.isolate(cluster.agent(number));
+      cluster.pass(1);
+      expect(cluster.transfer(cluster.agent(1), 2)).toEqual({ kind: "accepted" });
+      cluster.run(1000);
+      expect(leads(cluster.agent(1))).toBe(true);
+      cluster.heal();
+      cluster.run(1000);
+      cluster.pass(1);
+      expect(cluster.transfer(cluster.agent(1), 2)).toEqual({ kind: "accepted" });
+      cluster.run(200);
+      expect(leads(cluster.agent(2))).toBe(true);
+    },
+  );
+
   test("the successor leads at once, without waiting for any election timeout", () => {
     const cluster = handingOver();
     const before = cluster.now.monotonic;

@@ -453,6 +453,17 @@ export const electionBugs = [
     unseen: "the checks ask for progress only once an election quorum is back",
   },
   {
+    pitfall: 30,
+    bug: "a leader hands over to voters that have just hung",
+    mechanism: "paxos",
+    file: "src/log/transfer.ts",
+    text: " || !couldElect(state, leading)) return;",
+    becomes: ") return;",
+    test: "src/log/cluster/transfer.test.ts",
+    title: "R40: nor if the voters that could elect the successor have just hung",
+    unseen: "the checks ask for progress only once an election quorum is back",
+  },
+  {
     pitfall: 28,
     bug: "a preferred voter gets the leadership although its disk is full",
     file: "src/log/following.ts",
