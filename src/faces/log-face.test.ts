@@ -27,7 +27,7 @@ async function follower(isMember: boolean) {
     for (const one of commands)
       connection.refused(entrySession(one, 0), entrySequence(one, 0), { kind: "notLeader" });
   });
-  return { small, connection, log, propose };
+  return { small, client, connection, log, propose };
 }
 
 const call = { requestId: "once" };
@@ -98,10 +98,21 @@ it("resolves a first append to false at once if the member's group is not up, as
 });
 
 it("keeps an outcome unknown if the member's group stops before the retry", async () => {
-  const { small, connection, log } = await follower(true);
-  const append = () => small.during(100, log.appendEntries(["x"], { ...call, timeoutMs: 50 }));
+  const { small, client, connection, log } = await follower(true);
+  const append = (on = log) => small.during(100, on.appendEntries(["x"], { ...call, timeoutMs: 50 }));
   connection.cut();
   await expect(append()).rejects.toMatchObject({ outcome: "unknown" });
   vi.spyOn(connection, "status").mockReturnValue(undefined);
   await expect(append()).rejects.toMatchObject({ outcome: "unknown" });
+  // Programs may call `group()` anew for the retry.
+  const { gateway, clock, siblings } = client;
+  const sibling = new GroupClient({ gateway, proposer: "ann", clock, siblings });
+  const other = new LogHandle({
+    client: sibling,
+    name: "small",
+    mechanism: "raft",
+    kinds: {},
+    isMember: true,
+  });
+  await expect(append(other)).rejects.toMatchObject({ outcome: "unknown" });
 });

@@ -71,8 +71,6 @@ export class LogHandle<S> implements Log<S> {
   readonly #peer: ((id: string) => LogHandle<S>) | undefined;
   readonly #isMember: boolean;
   readonly #onClose: (() => Promise<void>) | undefined;
-  /** Request ids of appends with an unknown outcome. Once it is full, every id counts as one. */
-  readonly #appendsInDoubt = new Set<string>();
   #status: Status;
   #closing: Promise<void> | undefined;
 
@@ -143,7 +141,8 @@ export class LogHandle<S> implements Log<S> {
     try {
       return await this.#append(encodeProposal(listOf(entries)), checked);
     } catch (error) {
-      if (hasUnknownOutcome(error) && !this.#isInDoubt(checked)) this.#appendsInDoubt.add(checked.requestId);
+      if (hasUnknownOutcome(error) && !this.#isInDoubt(checked))
+        this.#client.siblings.appendsInDoubt.add(checked.requestId);
       throw error;
     }
   }
@@ -181,7 +180,8 @@ export class LogHandle<S> implements Log<S> {
   }
 
   #isInDoubt({ requestId }: CheckedCall): boolean {
-    return this.#appendsInDoubt.has(requestId) || this.#appendsInDoubt.size === appendsInDoubtMax;
+    const { appendsInDoubt } = this.#client.siblings;
+    return appendsInDoubt.has(requestId) || appendsInDoubt.size === appendsInDoubtMax;
   }
 
   async changeMembers(members: MemberRoles, options?: MemberOptions): Promise<void> {

@@ -12,6 +12,8 @@ export class Siblings {
   readonly budget: SendBudget = new SendBudget();
   /** By state machine and topic. */
   readonly waits: Map<string, SharedWait> = new Map();
+  /** Request ids of `appendEntries` calls with an unknown outcome. Once it is full, every id counts as one. */
+  readonly appendsInDoubt: Set<string> = new Set();
   readonly #lines = new Map<string, Map<string, LeaseLine>>();
   #requestCount = 0;
 

@@ -233,7 +233,7 @@ function compareMechanisms(found: Findings, statuses: readonly MemberStatus[]): 
   const parts = [...byMechanism].map(([mechanism, those]) => `${names(those)}: ${mechanism}`);
   found.problem(
     `they use different mechanisms: ${parts.join("; ")}`,
-    "They can never elect each other. Stop those that were created by mistake, and give their cluster.json the others' mechanism.",
+    "They can never elect each other. Restart the odd ones with the others' mechanism: in their cluster.json, or in their program.",
   );
 }
 
