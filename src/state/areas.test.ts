@@ -103,7 +103,7 @@ describe("requests", () => {
     expect([areas.held, areas.ask("withToken", { token })]).toEqual([[], []]);
     expect(areas.call("ann", "release", { claim: "ann src" })).toEqual({ kind: "lost" });
     expect(areas.news(areaTopic("ann src")).at(-1)).toMatchObject({ ended: true });
-    expect(areas.news(areaTopic("bob src"))).toMatchObject([{ holder: "bob", token: areas.timeMs * 1000 }]);
+    expect(areas.news(areaTopic("bob src"))).toMatchObject([{ holder: "bob", token: areas.timeMs }]);
   });
 
   it("S40: of clients without a name exclude each other", () => {

@@ -48,7 +48,6 @@ export type AreaAnswer =
 export const areaParts: TableMachineParts = {
   version: 1,
   since: [2],
-  fineTokensSince: 1,
   commands: { acquire, renew, release, evict },
   declines: { acquire: ["busy", "crowded", "deadlock"], renew: ["lost"], release: ["lost"], evict: ["lost"] },
   queries: {

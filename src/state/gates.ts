@@ -90,7 +90,6 @@ export const gateParts: TableMachineParts = {
   // 2: rules and refusals; a client that asks can't approve; an index of unfinished gates.
   version: 2,
   since: [1, 2],
-  fineTokensSince: 2,
   commands: {
     enter,
     renew,

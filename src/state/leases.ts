@@ -98,7 +98,6 @@ export const leaseParts: TableMachineParts = {
   version: 2,
   // 2: pauses between sweeps for expired leases; the time of the last renewal is kept.
   since: [1, 2],
-  fineTokensSince: 2,
   commands: { acquire, stay, renew, release, evict },
   commandsSince: { stay: 2 },
   declines: {

@@ -102,7 +102,6 @@ export const queueParts: TableMachineParts = {
   // down gracefully or repeats its claim.
   version: 2,
   since: [1, 2],
-  fineTokensSince: 2,
   commands: {
     enqueue,
     // A name of its own, because version 1 would ignore the field `after`.

@@ -6,12 +6,8 @@ import { deepEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedError } from "../core/index.ts";
-import { areaParts } from "./areas.ts";
-import { gateParts } from "./gates.ts";
-import { leaseParts } from "./leases.ts";
-import { queueParts } from "./queues.ts";
 import type { TableMachineParts } from "./table.ts";
-import { startMs, TestTable } from "./test-table.ts";
+import { TestTable } from "./test-table.ts";
 
 const parts: TableMachineParts = {
   version: 1,
@@ -62,29 +58,5 @@ describe("a table machine", () => {
       }),
       { numRuns: 150 },
     );
-  });
-
-  const tokenOf = (table: TestTable): number =>
-    table.call<{ token: number }>("ann", "put", { key: "a" }).token;
-  const withPut = (stock: TableMachineParts, version?: number): TestTable =>
-    new TestTable({ ...stock, commands: parts.commands }, version);
-
-  it("S18: a group that replaces a busy one gives higher tokens", () => {
-    for (const stock of [leaseParts, gateParts, queueParts, areaParts]) {
-      const busy = withPut(stock);
-      const last = Array.from({ length: 500 }, () => tokenOf(busy)).at(-1)!;
-      const next = withPut(stock);
-      next.timeMs += 1;
-      expect(tokenOf(next)).toBeGreaterThan(last);
-    }
-  });
-
-  it("S18: gives the tokens of the first release until the upgrade, unless it was restored", () => {
-    for (const stock of [leaseParts, gateParts, queueParts]) {
-      expect(tokenOf(withPut(stock, 1))).toBe(startMs);
-      const restored = withPut(stock, 1);
-      restored.index = (startMs + 1) * 1000;
-      expect(tokenOf(restored)).toBeGreaterThan(tokenOf(withPut(stock)));
-    }
   });
 });

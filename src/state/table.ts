@@ -79,8 +79,6 @@ export interface TableMachineParts {
   readonly commands: Readonly<Record<string, TableCommand>>;
   /** The version from which on a command exists, if that is not the first. */
   readonly commandsSince?: Readonly<Record<string, number>>;
-  /** The version from which on tokens follow the clock in microseconds. Default: always in milliseconds. */
-  readonly fineTokensSince?: number;
   readonly queries: Readonly<Record<string, TableQuery>>;
   /** All names that a call touches, for roles that are limited to prefixes; undefined: any. Default: its `name`. */
   readonly namesOf?: (table: Table, fields: Fields) => readonly string[] | undefined;
@@ -96,8 +94,6 @@ interface Head extends TableClock {
 const draftBytes = 4096;
 /** Enough for the rows of a few hundred callers. More would make each search and each flush longer. */
 const memtableRowsMax = 1024;
-/** No log gets this far by appending, so the logs of the first release never do. */
-const restoredIndexMin = 2 ** 42;
 const headKey = "";
 const newHead: Head = { now: 0, time: 0, token: 0 };
 
@@ -302,7 +298,7 @@ export class TableMachine implements CallMachine {
     const head = this.#head;
     const now = head.now + (head.time === 0 ? 0 : time - head.time);
     let { token } = head;
-    const nextToken = (): number => (token = Math.max(token + 1, this.#leastToken(time, index)));
+    const nextToken = (): number => (token = Math.max(token + 1, time));
     this.#table.index = index;
     const version = this.#version;
     const context = { index, time, now, proposer, client, version, nextToken, ask };
@@ -313,17 +309,6 @@ export class TableMachine implements CallMachine {
     // Write the head now, so that the number of rows does not depend on when an agent takes a digest or snapshot.
     if (head.time === 0) this.#writeHead();
     return answer;
-  }
-
-  /**
-   * In milliseconds, more than 1,000 grants a second would run ahead of the clock, and the group that replaces this one would give
-   * lower tokens. A restored group may follow the earlier version for a while. It uses its index, which is a time in microseconds.
-   */
-  #leastToken(time: number, index: number): number {
-    const { fineTokensSince } = this.parts;
-    if (fineTokensSince === undefined) return time;
-    if (this.#version >= fineTokensSince) return time * 1000;
-    return index >= restoredIndexMin ? index : time;
   }
 
   isDeclined(answer: Json, { name }: MachineCall): boolean {
