@@ -36,9 +36,9 @@ export class ReplicaHost extends ClientHost {
       agents: [address],
       // A standby passes us on to the port of the last active replica, which a stranger may have by now (E8).
       listedBy: replica.readCluster(),
-      acceptsNewClusterAt: () => {
+      acceptsNewClusterAt: (_address, own) => {
         const cluster = replica.readCluster();
-        return cluster !== undefined && pool.isForeign(cluster);
+        return cluster !== undefined && pool.isForeign(cluster, own);
       },
       credentials,
       token,

@@ -28,8 +28,8 @@ export interface ClientOptions {
   readonly cluster?: Uint8Array | undefined;
   /** The cluster whose files list the `host:port` addresses, if the user did not give them. They count as reported ones. */
   readonly listedBy?: Uint8Array | undefined;
-  /** Whether another cluster than ours may answer at this address. Default: only at `agents` and `others`. */
-  readonly acceptsNewClusterAt?: (address: string) => boolean;
+  /** Whether another cluster than `own` may answer at this address. Default: only at `agents` and `others`. */
+  readonly acceptsNewClusterAt?: (address: string, own: Uint8Array) => boolean;
   /** Replaces the hint of `CANNOT_CONNECT`. */
   readonly hintIfUnreachable?: () => string;
   /** For the agents' logs. */
@@ -268,7 +268,7 @@ export class ClientPool {
     const to = targetOf(target);
     const isFromUser = listedBy === undefined ? agents.includes(target) : typeof to === "string";
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
-    const isGiven = acceptsNewClusterAt?.(target) ?? (isFromUser || this.#others.includes(target));
+    const isGiven = acceptsNewClusterAt?.(target, own) ?? (isFromUser || this.#others.includes(target));
     const isOwnOnly = !isGiven || (!mayChange && cluster === undefined);
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({

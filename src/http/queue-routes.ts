@@ -163,7 +163,7 @@ export const queueRoutes: readonly Route[] = [
     does: "Claims the next task. `task` is `null` if there is none. A retry with the same query and Idempotency-Key gets the same task again, unless that is finished or has expired. Use a new key for each task.",
     query: {
       ...claiming,
-      claim: v.pipe(claiming.claim, v.description("Ignored. To retry, send an Idempotency-Key.")),
+      claim: v.pipe(claiming.claim, v.description("Not needed. To retry, send an Idempotency-Key.")),
     },
     answer: v.object({
       name: v.string(),

@@ -71,13 +71,6 @@ test(
 
     expect(await as(admin, "access", "revoke", "@local")).toMatchObject({ code: 0 });
     expect(await as(admin, "backup", "all.backup")).toMatchObject({ code: 0 });
-    // A series of backups ends when its token is revoked.
-    const job = (await as(admin, "access", "token", "job", "--role", "admin")).stdout;
-    const every = ["backup", "kept", "--every", "1s", "--data", "fleet"];
-    const series = place.start(every, { QUORATE_ACCESS_TOKEN: job });
-    await series.shows(/up to entry/);
-    await as(admin, "access", "revoke", "job");
-    expect([await series.exited, series.stderr]).toEqual([1, expect.stringContaining("DENIED")]);
     await first.end();
     await place.run(["init", `a=${address}`, "--data", "again", "--keys", "keys", "--from", "all.backup"]);
     const second = await start("again/a");

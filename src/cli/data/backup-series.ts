@@ -64,9 +64,8 @@ export async function backUpInto(
       complaint = "";
     } catch (error) {
       const failure = failureFrom(error);
-      // A revoked token does not come back, and a running process would look like working backups.
-      const isFinal = failure.code === "DENIED" || (!hasBegun && !transientCodes.has(failure.code));
-      if (everyMs === undefined || isFinal) throw error;
+      // We retry even after `DENIED`, which a database also says during a change of its passwords.
+      if (everyMs === undefined || (!hasBegun && !transientCodes.has(failure.code))) throw error;
       if (!interrupts.aborted && failure.message !== complaint)
         showFailure({ ...failure, hint: `${failure.hint} It is tried again.` }, printers.err, context.json);
       complaint = failure.message;

@@ -177,7 +177,8 @@ function commandText(verdict: Valid): string {
 
 function changesKey(verdict: Valid, key: string): boolean {
   const command = mapCommandIn(verdict);
-  return command !== undefined && unlessMalformed(() => keysOf(command).includes(key)) === true;
+  const writes = command?.kind === "transact" ? command.writes : [command];
+  return writes.some((write) => write && unlessMalformed(() => keysOf(write).includes(key)));
 }
 
 function mapCommandIn({ machine, value }: Valid): MapCommand | undefined {
