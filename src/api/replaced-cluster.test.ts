@@ -2,18 +2,24 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { freePort } from "../../test/support/runtime.ts";
-import { leases, map } from "../faces/state-kinds.ts";
+import { gates, leases, map, motions } from "../faces/state-kinds.ts";
+import type { Log } from "../faces/types.ts";
 import { Agent, connect } from "./agent-face.ts";
 
-const options = { mechanism: "raft", state: { map: map<number>(), leases: leases() } } as const;
+const state = { map: map<number>(), leases: leases(), gates: gates(), motions: motions() };
+const options = { mechanism: "raft", state } as const;
 
 /** A new cluster of one agent, and a client that has written once. */
-async function start(listen: string) {
+async function start(listen: string, prepare?: (own: Log<typeof state>) => Promise<unknown>) {
   const dataDir = mkdtempSync(join(tmpdir(), "quorate-replaced-"));
   const { cluster } = Agent.init({ id: "a", dataDir });
+  if (prepare !== undefined) {
+    await using unseen = await Agent.start({ id: "a", dataDir, listen: "127.0.0.1:0" });
+    await prepare(unseen.group("main", { ...options, members: ["a"] }));
+  }
   const agent = await Agent.start({ id: "a", dataDir, listen });
   await agent.group("main", { ...options, members: ["a"] }).ready();
   const client = await connect({ agents: [listen] });
@@ -74,6 +80,45 @@ test("a holder hears of its loss long before the next renewal, and readers that 
     };
     await expect(rest()).rejects.toMatchObject({ code: "COMPACTED" });
   }
+});
+
+test("calls that wait for approval don't run in a cluster without the rule, and wait on in one with it", async () => {
+  const listen = `127.0.0.1:${await freePort()}`;
+  const rule = async (own: Log<typeof state>, names: string) =>
+    own.state.gates.setRule({ gates: names, approvers: ["ann"], needed: 1 });
+  const { agent, log } = await start(listen, async (own) => rule(own, "*"));
+  const action = vi.fn<() => string>(() => "done");
+  const refunds = [1, 2].map(async () => rejectionOf(log.state.gates.once("refund", {}, action)));
+  const mail = log.state.gates.once("mail", {}, () => "sent");
+  await expect.poll(async () => log.state.gates.list()).toHaveLength(2);
+  await agent.close();
+  const next = await start(listen, async (own) => rule(own, "mail"));
+  expect(await Promise.all(refunds)).toMatchObject([{ code: "COMPACTED" }, { code: "COMPACTED" }]);
+  expect(action).not.toHaveBeenCalled();
+  await expect.poll(async () => next.log.state.gates.get("mail")).toBeDefined();
+  await using ann = await connect({ agents: [listen], name: "ann" });
+  await ann.group("main", options).state.gates.approve("mail", {});
+  expect(await mail).toMatchObject({ kind: "ran" });
+});
+
+test("a wait for a vote does not get the outcome of another cluster's vote of that name", async () => {
+  const listen = `127.0.0.1:${await freePort()}`;
+  const open = async (own: Log<typeof state>) =>
+    own.state.motions.open("release", {
+      question: "Ship?",
+      choices: ["yes", "no"],
+      voters: ["a"],
+      closesInMs: 600_000,
+    });
+  const { agent, log } = await start(listen, open);
+  const outcome = rejectionOf(log.state.motions.outcome("release"));
+  await log.state.map.put("k", 1);
+  await agent.close();
+  await start(listen, async (own) => {
+    await open(own);
+    await own.state.motions.cast("release", { choice: "yes" });
+  });
+  expect(await outcome).toMatchObject({ code: "COMPACTED" });
 });
 
 test("a client that names its cluster accepts no other", async () => {

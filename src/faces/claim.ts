@@ -5,6 +5,8 @@
  * With `timeoutMs`, the client stops asking after that time. Without it, it waits for other clients as long as needed, but each
  * request to the group still has a timeout.
  */
+import { shown } from "../core/arguments.ts";
+import { notDone } from "../core/errors.ts";
 import { asNotDone, closedError, hasUnknownOutcome, silenceMsMax, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
 import {
@@ -78,6 +80,33 @@ export class Claim {
     const { answer, index } = await this.send<T>(command, details, call);
     this.answerTimeoutMs = silenceMsMax;
     return { answer, index, askedAtMs };
+  }
+
+  /**
+   * Wraps the requests of one wait. A cluster that has replaced ours may lack what we wait for, or have something older under its name.
+   * So its first answer must continue the last one, or the request rejects with `COMPACTED`.
+   */
+  acrossClusters<Sent extends IndexedAnswer<unknown>>(
+    ask: () => Promise<Sent>,
+    continues: (last: Sent["answer"], next: Sent["answer"]) => boolean,
+  ): () => Promise<Sent> {
+    let last: { readonly answer: Sent["answer"]; readonly clusterChanges: number } | undefined;
+    return async () => {
+      const sent = await ask();
+      const { clusterChanges } = this.table.client;
+      if (
+        last !== undefined &&
+        last.clusterChanges !== clusterChanges &&
+        !continues(last.answer, sent.answer)
+      )
+        throw notDone(
+          "COMPACTED",
+          `Another cluster has replaced the one in which this call waited for ${shown(this.name)}.`,
+          "It may lack rules, runs or votes. Check that before you repeat the call.",
+        );
+      last = { answer: sent.answer, clusterChanges };
+      return sent;
+    };
   }
 
   /** Sends a command about this claim. */

@@ -72,9 +72,10 @@ export async function enter(
     if (isWaiting(answer)) waitsFor = waitedFor(answer);
     return answer.kind === "running" ? answer.remainingMs + 1 : undefined;
   };
+  const askOn = claim.acrossClusters(ask, isSameWait);
   const wait = async (): Promise<EnterResult> => {
     for (;;) {
-      const { answer, index, askedAtMs } = await askInTurns(claim, gateTopic(name), ask, dueMsOf);
+      const { answer, index, askedAtMs } = await askInTurns(claim, gateTopic(name), askOn, dueMsOf);
       if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return"))
         return { answer, askedAtMs };
       const timeoutMs = Math.min(answer.kind === "asking" ? checkIntervalMs : clockTickMs, claim.leftMs);
@@ -91,6 +92,11 @@ export async function enter(
       "Wait longer with timeoutMs, or ask again.",
     );
   }
+}
+
+/** False if the gate is open now, or another waiter has found it open: the action would run unapproved, or beside its first run. */
+function isSameWait(last: Answer, next: Answer): boolean {
+  return next.kind === "running" ? last.kind === "running" && last.by === next.by : next.kind !== "yours";
 }
 
 export function approversDiffer(name: string, { from, needed }: Approvals): QuorateError {

@@ -122,7 +122,7 @@ export interface GateFace {
    * once for that name, and only with exactly these arguments.
    *
    * While another client runs the action, or approvals are missing, this waits as long as needed. With `timeoutMs` it
-   * rejects with `TIMEOUT` after that time, and the action was not run.
+   * rejects with `TIMEOUT` after that time, and the action was not run. Neither that nor `signal` interrupts `look`.
    *
    * `run` gets the arguments and a lease; pass the lease's `token` to the resource that the action changes. If `run`
    * throws, the gate is in doubt and this rejects with the same error; an `outcome` of `notDone` becomes `unknown`,

@@ -239,14 +239,15 @@ async function awaitOutcome(
 ): Promise<Outcome> {
   const { requestId: _, ...options } = checkWait(call);
   const claim = new Claim(table, name, { ...options, ttlMs: clockTickMs });
-  const { answer } = await askInTurns(
-    claim,
-    motionTopic(name, "closed"),
+  const look = claim.acrossClusters(
     async () => claim.ask<StoredMotion | null>("look", {}),
-    msUntilClosed,
-  ).catch((error: unknown) => {
-    throw asNotDone(error);
-  });
+    (last, next) => next === null || (next.outcome === undefined && next.question === last?.question),
+  );
+  const { answer } = await askInTurns(claim, motionTopic(name, "closed"), look, msUntilClosed).catch(
+    (error: unknown) => {
+      throw asNotDone(error);
+    },
+  );
   if (answer?.outcome === undefined) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
   return answer.outcome;
 }
