@@ -62,15 +62,19 @@ function guardedMethod(tool: object, name: string, guard: Guard): Method {
   const direct: Method = async (input, ...more) =>
     guard(input, signalIn(more), async () => resultOf(await run(input, ...more)));
   const byText: Method = async (context, text, ...more) => {
+    let hasThrown = false;
     try {
       return await guard(JSON.parse(text as string), signalIn(more), async () => {
+        hasThrown = true;
         const result = await run(context, text, ...more);
+        hasThrown = false;
         if (typeof result === "string" && result.startsWith(swallowedError))
           throw new Error("The tool has failed.");
         return result;
       });
     } catch (error) {
-      // An error would end the whole run.
+      // An error ends the whole run. A tool that throws wants that, and its message is not for the model.
+      if (hasThrown) throw error;
       return adviceOf(error) ?? thrownMessage(error);
     }
   };

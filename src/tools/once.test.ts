@@ -114,8 +114,8 @@ test("an answer of `look` without `ran` leaves the gate in doubt", async () => {
   const options = { key: () => "pay", look: async () => answers.shift() as never, gates: group.state.gates };
   const pay = once({ execute: async () => Promise.reject(new Error("no answer")) }, options);
   await expect(pay.execute()).rejects.toThrow("no answer");
-  await expect(pay.execute()).rejects.toMatchObject({ code: "BAD_OPTION" });
-  await expect(pay.execute()).rejects.toMatchObject({ code: "BAD_OPTION" });
+  await expect(pay.execute()).rejects.toThrow("may have taken effect");
+  await expect(pay.execute()).rejects.toMatchObject({ cause: { code: "BAD_OPTION" } });
   await expect(pay.execute()).resolves.toBeNull();
 });
 
@@ -206,4 +206,13 @@ test("a finished tool of @openai/agents gives the model the whole advice, howeve
   const pay = once(tool, { key: () => "k".repeat(200), gates: group.state.gates });
   expect(await pay.invoke(null, "{}")).toMatch(/has run.*Don't try again/);
   expect(await pay.invoke(null, "{}")).toMatch(/may have taken effect.*Don't try again/);
+});
+
+test("a finished tool of @openai/agents that throws still ends the run, and tells the model nothing", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const error = new Error("401 for the key sk-secret");
+  const tool = { type: "function", invoke: async (_context: null, _text: string) => Promise.reject(error) };
+  const pay = once(tool, { key: () => "pay", gates: group.state.gates });
+  await expect(pay.invoke(null, "{}")).rejects.toBe(error);
+  expect(await pay.invoke(null, "{}")).toContain("may have taken effect");
 });

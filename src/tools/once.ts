@@ -1,9 +1,9 @@
 /** Puts a tool of an agent framework behind a gate. */
-import { connect } from "../api/connect.ts";
+import { connect, type Host } from "../api/connect.ts";
 import { badOption, isPlain, isRecord, shown } from "../core/arguments.ts";
 import { assert } from "../core/assert.ts";
 import { QuorateError } from "../core/errors.ts";
-import { hashOf } from "../faces/gates/gate-entry.ts";
+import { checkOutcome, hashOf } from "../faces/gates/gate-entry.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
 import { adviceFor, guarded, NotRun } from "./adapters.ts";
@@ -41,15 +41,32 @@ export function once<Tool extends object, Input = any>(tool: Tool, options: Once
       return act();
     };
     try {
-      await using agents = options.gates === undefined ? await connect() : undefined;
-      const gates = options.gates ?? agents!.group().state.gates;
-      return await runOnce(gates, input as Input, begin, options, signal);
+      const run = async (gates: GateFace) => runOnce(gates, input as Input, begin, options, signal);
+      return await (options.gates === undefined ? withNearestGates(run) : run(options.gates));
     } catch (error) {
       if (!hasBegun && error instanceof QuorateError)
         adviceFor.set(error, `${error.message} Tell the user: ${error.hint}`);
       throw error;
     }
   });
+}
+
+/** The connection of the calls that run now. They share it, because each connection to a database needs a login. */
+let nearest: { readonly host: Promise<Host>; users: number } | undefined;
+
+async function withNearestGates<T>(use: (gates: GateFace) => Promise<T>): Promise<T> {
+  const shared = (nearest ??= { host: connect(), users: 0 });
+  shared.users += 1;
+  let host: Host | undefined;
+  try {
+    host = await shared.host;
+    return await use(host.group().state.gates);
+  } finally {
+    if (--shared.users === 0) {
+      nearest = undefined;
+      await host?.close();
+    }
+  }
 }
 
 async function runOnce<Input>(
@@ -74,8 +91,10 @@ async function runOnce<Input>(
     look: async () => {
       try {
         const found = (await look?.(input)) ?? "unknown";
-        // The gate refuses any other answer, like `false`: it must not count as a run.
-        return isRecord(found) && "ran" in found ? { ran: asJson(found.ran) } : found;
+        const answer = isRecord(found) && "ran" in found ? { ran: asJson(found.ran) } : found;
+        // Any other answer, like `false`, must neither count as a run nor sound like a failure.
+        if (answer !== "unknown") checkOutcome(answer);
+        return answer;
       } catch (cause) {
         // The model would take this error for the tool's own, and conclude that nothing was done.
         throw inDoubt(name, { cause });
