@@ -185,10 +185,9 @@ export class TaskQueue {
       attempts: task.attempts + 1,
       dueAt: this.#context.now + ttlMs,
       token: this.#context.nextToken(),
-      ...(this.#isVersion2 && {
-        held: [proposer, time, time] as const,
-        worker: worker.takesOne ? worker.id : "",
-      }),
+      ...(this.#isVersion2 && { held: [proposer, time, time] as const }),
+      // Claims without `takesOne` must give the bytes that they gave before that field existed.
+      ...((worker.takesOne || task.worker !== undefined) && { worker: worker.takesOne ? worker.id : "" }),
     });
     this.#change(task, claimed);
     return claimed;

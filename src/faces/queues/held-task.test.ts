@@ -4,6 +4,7 @@
  */
 import { describe, expect, it, vi } from "vitest";
 import { notDone, type QuorateError } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
 import { queueParts, TableMachine } from "../../state/index.ts";
 import { SmallWorld } from "../test-world.ts";
 import type { HeldTask } from "./held-task.ts";
@@ -103,6 +104,43 @@ it("S24: a worker that watches the signal can acknowledge in time", async () => 
   const { small, task } = await claimedByAnn();
   task.signal.throwIfAborted();
   expect(await small.during(100, task.acknowledge())).toBe(true);
+});
+
+describe("a task whose claim got no answer", () => {
+  it("loses no attempt if the group has dropped the answer to its claim (S25)", async () => {
+    const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+    const ann = small.join("ann");
+    const queues = queueFace<string>(ann.client, "queues");
+    const large = "x".repeat(limits.sessionAnswersBytesMax / 5);
+    const eight = Array.from({ length: 8 });
+    for (const _ of eight) await small.during(100, queues.enqueue("mail", large, { attemptsMax: 1 }));
+    const claims = Promise.all(eight.map(async () => queues.claim("mail", { timeoutMs: 600_000 })));
+    // The requests arrive, but their answers are lost.
+    await small.pass(1);
+    ann.connection.cut();
+    await small.pass(100);
+    ann.connection.mend();
+    const tasks = await small.during(1000, claims);
+    expect(tasks.map((task) => task?.attempt)).toEqual(eight.map(() => 1));
+    expect(new Set(tasks.map((task) => task?.id)).size).toBe(8);
+  });
+
+  it("returns at once if its worker gave up, and the group has closed its session (S25)", async () => {
+    const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+    const [ann, bob] = [small.join("ann"), small.join("bob")];
+    const queues = queueFace<string>(ann.client, "queues");
+    await small.during(100, queues.enqueue("mail", "a letter", { attemptsMax: 1 }));
+    const claiming = queues.claim("mail", { timeoutMs: 1000 });
+    await small.pass(1);
+    ann.connection.cut();
+    await expect(small.during(2000, claiming)).rejects.toMatchObject({ outcome: "unknown" });
+    small.closeSessions();
+    ann.connection.mend();
+    expect(await small.during(5000, queueFace(bob.client, "queues").claim("mail"))).toMatchObject({
+      value: "a letter",
+      attempt: 1,
+    });
+  });
 });
 
 describe("a claim that timed out in an outage", () => {

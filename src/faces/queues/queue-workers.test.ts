@@ -91,36 +91,6 @@ describe("a task", () => {
     expect(await during(100, claiming)).toMatchObject({ value: "a letter" });
   });
 
-  it("loses no attempt if the group has dropped the answer to its claim (S25)", async () => {
-    const { small, join, during } = world();
-    const ann = join("ann");
-    const large = "x".repeat(limits.sessionAnswersBytesMax / 5);
-    const eight = Array.from({ length: 8 });
-    for (const _ of eight) await during(100, ann.queues.enqueue("mail", large, { attemptsMax: 1 }));
-    const claims = Promise.all(eight.map(async () => ann.queues.claim("mail", long)));
-    // The requests arrive, but their answers are lost.
-    await small.pass(1);
-    ann.connection.cut();
-    await small.pass(100);
-    ann.connection.mend();
-    const tasks = await during(1000, claims);
-    expect(tasks.map((task) => task?.attempt)).toEqual(eight.map(() => 1));
-    expect(new Set(tasks.map((task) => task?.id)).size).toBe(8);
-  });
-
-  it("returns at once if its worker gave up, and the group has closed its session (S25)", async () => {
-    const { small, join, during } = world();
-    const [ann, bob] = [join("ann"), join("bob")];
-    await during(100, ann.queues.enqueue("mail", "a letter", { attemptsMax: 1 }));
-    const claiming = ann.queues.claim("mail", { timeoutMs: 1000 });
-    await small.pass(1);
-    ann.connection.cut();
-    await expect(during(2000, claiming)).rejects.toMatchObject({ outcome: "unknown" });
-    small.closeSessions();
-    ann.connection.mend();
-    expect(await during(5000, bob.queues.claim("mail"))).toMatchObject({ value: "a letter", attempt: 1 });
-  });
-
   it("is acknowledged once the worker's connection is back, and only once", async () => {
     const { small, join, during } = world();
     const ann = join("ann");

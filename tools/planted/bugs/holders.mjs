@@ -309,7 +309,7 @@ export const holderBugs = [
     text: "      takesOne: true,",
     becomes: "      takesOne: false as true,",
     unseen: "simulated clients have their own code for that",
-    test: "src/faces/queues/queue-workers.test.ts",
+    test: "src/faces/queues/held-task.test.ts",
     title: "loses no attempt if the group has dropped the answer to its claim (S25)",
   },
   {
