@@ -1,7 +1,10 @@
 /** Goal: `once` keeps its promise for tools of any shape. `test/integration/frameworks.test.ts` has the real frameworks. */
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 
+import { temporaryFolder } from "../../test/support/runtime.ts";
+import { Agent } from "../api/agent-face.ts";
 import { createConsensus } from "../api/create-consensus.ts";
+import { ClientPool } from "../client/client-pool.ts";
 import { gateFace } from "../faces/gates/gate-face.ts";
 import { NothingDone } from "../faces/gates/gate-hold.ts";
 import { gates } from "../faces/state-kinds.ts";
@@ -215,4 +218,31 @@ test("a finished tool of @openai/agents that throws still ends the run, and tell
   const pay = once(tool, { key: () => "pay", gates: group.state.gates });
   await expect(pay.invoke(null, "{}")).rejects.toBe(error);
   expect(await pay.invoke(null, "{}")).toContain("may have taken effect");
+});
+
+test("calls without `gates` share a connection, until one of them gets an error of ours", async () => {
+  const dataDir = temporaryFolder();
+  Agent.init({ id: "a", dataDir });
+  await using agent = await Agent.start({ id: "a", dataDir, listen: "127.0.0.1:0" });
+  await agent.group("main", { mechanism: "raft", members: ["a"], state: { gates: gates() } }).ready();
+  vi.stubEnv("QUORATE_DATA", dataDir);
+  const close = vi.spyOn(ClientPool.prototype, "close");
+  onTestFinished(() => {
+    close.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  let finish = (): void => {};
+  const long = once(
+    { execute: async () => new Promise<void>((resolve) => (finish = resolve)) },
+    { key: () => "long" },
+  ).execute();
+  const pay = once({ execute: async (order: number) => order }, { key: (order) => "p".repeat(order) });
+  expect(await Promise.all([1, 2, 3].map(async (order) => pay.execute(order)))).toEqual([1, 2, 3]);
+  await expect(pay.execute(0)).rejects.toMatchObject({ code: "BAD_OPTION" });
+  expect(close).not.toHaveBeenCalled();
+  await pay.execute(4);
+  expect(close).toHaveBeenCalledOnce();
+  finish();
+  await long;
+  expect(close).toHaveBeenCalledTimes(2);
 });

@@ -61,9 +61,13 @@ async function withNearestGates<T>(use: (gates: GateFace) => Promise<T>): Promis
   try {
     host = await shared.host;
     return await use(host.group().state.gates);
+  } catch (error) {
+    // The connection may have ended for good, as after `DIVERGED`. Later calls get a new one.
+    if (error instanceof QuorateError && nearest === shared) nearest = undefined;
+    throw error;
   } finally {
     if (--shared.users === 0) {
-      nearest = undefined;
+      if (nearest === shared) nearest = undefined;
       await host?.close();
     }
   }
