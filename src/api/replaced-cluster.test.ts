@@ -101,6 +101,24 @@ test("calls that wait for approval don't run in a cluster without the rule, and 
   expect(await mail).toMatchObject({ kind: "ran" });
 });
 
+test("calls that wait for a run don't begin a second one, though all have the holder's name", async () => {
+  const listen = `127.0.0.1:${await freePort()}`;
+  const { agent, log } = await start(listen);
+  let finish = (): void => {};
+  const action = vi.fn<() => Promise<void>>(async () => new Promise((resolve) => (finish = resolve)));
+  const holder = rejectionOf(log.state.gates.once("refund", {}, action));
+  await expect.poll(() => action).toHaveBeenCalledOnce();
+  const waiters = [1, 2, 3].map(async () => rejectionOf(log.state.gates.once("refund", {}, action)));
+  // A session keeps its order. By the second answer, the waiters have theirs.
+  for (const value of [1, 2]) await log.state.map.put("k", value);
+  await agent.close();
+  await start(listen);
+  expect(await Promise.all(waiters)).toMatchObject(waiters.map(() => ({ code: "COMPACTED" })));
+  expect(action).toHaveBeenCalledOnce();
+  finish();
+  await holder;
+});
+
 test("a wait for a vote does not get the outcome of another cluster's vote of that name", async () => {
   const listen = `127.0.0.1:${await freePort()}`;
   const open = async (own: Log<typeof state>) =>

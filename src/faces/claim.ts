@@ -84,27 +84,26 @@ export class Claim {
 
   /**
    * Wraps the requests of one wait. A cluster that has replaced ours may lack what we wait for, or have something older under its name.
-   * So its first answer must continue the last one, or the request rejects with `COMPACTED`.
+   * So its answer must continue our cluster's last one, or the request rejects with `COMPACTED`. If `continues` can't tell yet, it
+   * returns undefined, and judges the next answer, too.
    */
   acrossClusters<Sent extends IndexedAnswer<unknown>>(
     ask: () => Promise<Sent>,
-    continues: (last: Sent["answer"], next: Sent["answer"]) => boolean,
+    continues: (last: Sent["answer"], next: Sent["answer"]) => boolean | undefined,
   ): () => Promise<Sent> {
     let last: { readonly answer: Sent["answer"]; readonly clusterChanges: number } | undefined;
     return async () => {
       const sent = await ask();
       const { clusterChanges } = this.table.client;
-      if (
-        last !== undefined &&
-        last.clusterChanges !== clusterChanges &&
-        !continues(last.answer, sent.answer)
-      )
+      const isSame =
+        last === undefined || last.clusterChanges === clusterChanges || continues(last.answer, sent.answer);
+      if (isSame === false)
         throw notDone(
           "COMPACTED",
           `Another cluster has replaced the one in which this call waited for ${shown(this.name)}.`,
-          "It may lack rules, runs or votes. Check that before you repeat the call.",
+          "It may lack rules, runs or votes. Check that before you repeat the call. Approvers may have to approve again.",
         );
-      last = { answer: sent.answer, clusterChanges };
+      if (isSame) last = { answer: sent.answer, clusterChanges };
       return sent;
     };
   }

@@ -94,9 +94,10 @@ export async function enter(
   }
 }
 
-/** False if the gate is open now, or another waiter has found it open: the action would run unapproved, or beside its first run. */
-function isSameWait(last: Answer, next: Answer): boolean {
-  return next.kind === "running" ? last.kind === "running" && last.by === next.by : next.kind !== "yours";
+/** False if the gate is open now: the action would run unapproved, or beside its first run. */
+function isSameWait(_last: Answer, next: Answer): boolean | undefined {
+  // The holder may be another waiter that has found the gate open, and is about to withdraw.
+  return next.kind === "running" ? undefined : next.kind !== "yours";
 }
 
 export function approversDiffer(name: string, { from, needed }: Approvals): QuorateError {
