@@ -38,11 +38,11 @@ function withLocale(method: Callable, at: number): Callable {
 }
 
 /** 400 days and 15:23:17, so that each part of a date differs, also the time of day. */
-const behindMs = (((400 * 24 + 15) * 60 + 23) * 60 + 17) * 1000;
+const shiftMs = (((400 * 24 + 15) * 60 + 23) * 60 + 17) * 1000;
 
 /** `Math.random` stays: it gives other numbers anyway. */
-export function inOtherEnvironment<T>(run: () => T): T {
-  const origin = Date.now() - behindMs;
+export function inOtherEnvironment<T>(run: () => T, clock: "behind" | "ahead" = "behind"): T {
+  const origin = Date.now() + (clock === "ahead" ? shiftMs : -shiftMs);
   let ticks = 0;
   const now = (): number => origin + (ticks += 7);
   // Not a subclass, of which earlier dates would be no instances.

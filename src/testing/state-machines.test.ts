@@ -426,6 +426,14 @@ describe("a machine with a flaw fails the test for that flaw", () => {
     await expect(runs[0]!()).rejects.toThrow(/answer to command \d+, {"name":"draw".* a clock/);
   });
 
+  it("a machine that compares a deadline of tomorrow with its clock fails", async () => {
+    const tomorrow = Date.now() + 86_400_000;
+    const create = () => machineFrom({ ...stock, commands: { draw: () => Date.now() < tomorrow } });
+    const runs: (() => Promise<void>)[] = [];
+    runStateMachineTests((_title, run) => runs.push(run), { ...ofStock, create });
+    await expect(runs[0]!()).rejects.toThrow("two agents differ");
+  });
+
   it("a restored state gets few questions, since each may read all of it", async () => {
     let count = 0;
     const title = Object.keys(flaws).find((each) => each.startsWith("a snapshot restores"));

@@ -241,9 +241,12 @@ const machineTests: MachineTests = {
     const here = new TestReplica(subject);
     const steps = here.steps(commands, prng);
     const own = here.run(steps);
-    const other = inOtherEnvironment(() => new TestReplica(subject).run(steps));
-    const how = here.difference(steps, own, other);
-    demand(how === undefined, `two agents differ ${how}. ${outsideHint}`);
+    // A deadline that has not passed looks the same to an earlier clock.
+    for (const clock of ["behind", "ahead"] as const) {
+      const other = inOtherEnvironment(() => new TestReplica(subject).run(steps), clock);
+      const how = here.difference(steps, own, other);
+      demand(how === undefined, `two agents differ ${how}. ${outsideHint}`);
+    }
   },
 
   "older versions, and the change to the newest, give every agent the same state": (
