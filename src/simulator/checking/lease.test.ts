@@ -83,3 +83,7 @@ describe("a lease", () => {
     expect(verdict(acquire(2, [-4, -3], 5), release(2, [-2, -1], 5), lost, renewed)).toBe("notLinearizable");
   });
 });
+
+it("tokens that are texts are refused, since 9 would follow 10", () => {
+  expect(() => checkLinearizable(leaseModel, [acquire(1, [0, 1], "9" as never)])).toThrow("not texts");
+});

@@ -2,7 +2,7 @@
  * The model of leases with fencing tokens. There is at most one holder, and each grant has a higher token than all before, so that a resource
  * can reject earlier holders. A lease also expires without notice: `withExpiries` adds that to a history.
  */
-import { unreachable } from "../../core/assert.ts";
+import { assert, unreachable } from "../../core/assert.ts";
 import type { Model, Operation } from "./operations.ts";
 
 export type LeaseInput =
@@ -45,11 +45,7 @@ export const leaseModel: Model<LeaseState, LeaseInput, LeaseOutput> = {
 function step(state: LeaseState, input: LeaseInput, output: LeaseOutput | undefined): LeaseState | undefined {
   switch (input.kind) {
     case "acquire":
-      if (output === undefined) return state.held === "no" ? { token: state.token, held: "unknown" } : state;
-      if (output.kind === "held") return state.held === "no" ? undefined : state;
-      if (output.kind !== "granted" || state.held === "yes" || !(output.token > state.token))
-        return undefined;
-      return { token: output.token, held: "yes" };
+      return acquired(state, output);
     case "renew":
     case "release":
     case "expire": {
@@ -63,6 +59,16 @@ function step(state: LeaseState, input: LeaseInput, output: LeaseOutput | undefi
     default:
       return unreachable(input);
   }
+}
+
+function acquired(state: LeaseState, output: LeaseOutput | undefined): LeaseState | undefined {
+  if (output === undefined) return state.held === "no" ? { token: state.token, held: "unknown" } : state;
+  if (output.kind === "held") return state.held === "no" ? undefined : state;
+  if (output.kind !== "granted") return undefined;
+  assert(typeof output.token !== "string", "tokens are numbers, not texts");
+  return state.held !== "yes" && output.token > state.token
+    ? { token: output.token, held: "yes" }
+    : undefined;
 }
 
 function answer(state: LeaseState, input: LeaseInput): LeaseOutput {

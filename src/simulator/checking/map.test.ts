@@ -20,6 +20,11 @@ const lostPut = (client: number, called: number, value: string): MapOperation =>
 const verdict = (...history: MapOperation[]): string => checkLinearizable(mapModel, history).kind;
 
 describe("a map", () => {
+  it("refuses versions that are texts, by which 9 would follow 10", () => {
+    const output = { kind: "written", version: "9" as never } as const;
+    expect(() => verdict({ ...put(1, [0, 1], "a"), output })).toThrow("not texts");
+  });
+
   it("refuses a write without a value, with which every read without one would fit", () => {
     const none = undefined as never;
     expect(() => verdict(put(1, [0, 1], none), get(2, [2, 3], none))).toThrow("has a `value`");

@@ -87,6 +87,9 @@ function valueLeft(input: MapInput): string | number | null | undefined {
 }
 
 function step(state: MapState, input: MapInput, output: MapOutput | undefined): MapState | undefined {
+  // For JavaScript: the JSON of many stores has versions as texts, and "10" is less than "9".
+  const version: unknown = output !== undefined && "version" in output && output.version;
+  assert(typeof version !== "string", "versions are numbers, not texts");
   switch (input.kind) {
     case "get":
       return output === undefined ? state : found(state, output);

@@ -19,6 +19,10 @@ const broken = (...calls: SessionCall<number>[]): SessionGuarantee[] =>
   brokenGuarantees(calls, numberedVersions).map(({ guarantee }) => guarantee);
 
 describe("a session", () => {
+  it("refuses versions that are texts, by which 9 would follow 10", () => {
+    expect(() => broken(write("10" as never), read("9" as never))).toThrow("not texts");
+  });
+
   it("has no other calls than reads and writes", () => {
     expect(() => broken({ ...write(5), kind: "put" as never }, read(4))).toThrow('"read" or "write"');
   });

@@ -37,7 +37,10 @@ export interface SessionOptions<Version> {
 
 /** For versions that are rising numbers. */
 export const numberedVersions: SessionOptions<number> = {
-  includes: (version, earlier) => version >= earlier,
+  includes(version, earlier) {
+    assert(typeof version !== "string", "versions are numbers, not texts");
+    return version >= earlier;
+  },
   writes: "perKey",
 };
 
