@@ -236,7 +236,10 @@ test("calls without `gates` share a connection, until one of them gets an error 
     { execute: async () => new Promise<void>((resolve) => (finish = resolve)) },
     { key: () => "long" },
   ).execute();
-  const pay = once({ execute: async (order: number) => order }, { key: (order) => "p".repeat(order) });
+  const pay = once(
+    { execute: async (order: number) => order },
+    { key: (order: number) => "p".repeat(order) },
+  );
   expect(await Promise.all([1, 2, 3].map(async (order) => pay.execute(order)))).toEqual([1, 2, 3]);
   await expect(pay.execute(0)).rejects.toMatchObject({ code: "BAD_OPTION" });
   expect(close).not.toHaveBeenCalled();
