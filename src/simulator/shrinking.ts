@@ -66,11 +66,16 @@ class Shrinking {
       yield* this.#fewerFaults();
       yield* this.#plainer();
       if (agents === "fewer") yield* this.#fewerAgents();
-      yield* this.#fewerClients();
+      if (!this.#keepsClients) yield* this.#fewerClients();
       if (this.#plan === before) break;
     }
     // The same run, with its remaining faults by name.
     return { ...this.#plan, kept: this.#result.misfortunes.map(({ name }) => name) };
+  }
+
+  /** With fewer or slower clients, a scenario's `expect clients are served` would fail for that reason. */
+  get #keepsClients(): boolean {
+    return this.#failure.invariant === "expectation";
   }
 
   /** Runs the plan. If it fails in the same way, it becomes the smallest so far. */
@@ -106,7 +111,8 @@ class Shrinking {
   *#plainer(): Steps<void> {
     const { options } = this.#plan;
     const { seed, agents, faultSeconds } = options;
-    const plain = { ...this.#plainWorld, seed, agents, faultSeconds };
+    const { clients } = this.#keepsClients ? options : this.#plainWorld;
+    const plain = { ...this.#plainWorld, seed, agents, faultSeconds, clients };
     yield* fewest(differences(plain, options), (kept: readonly Difference[]) =>
       this.#stillFails({ ...this.#plan, options: withDifferences(plain, kept) }),
     );
@@ -132,10 +138,15 @@ class Shrinking {
   }
 }
 
-/** For `noCrash` the message must match too, since it covers all assertions and errors. */
+/** `noCrash` covers all errors, so the message must match too. `expectation` covers all lines of a scenario, so the line must. */
 function isSameFailure(failure: Failure | undefined, wanted: Failure): boolean {
   if (failure?.invariant !== wanted.invariant) return false;
+  if (wanted.invariant === "expectation") return lineOf(failure) === lineOf(wanted);
   return wanted.invariant !== "noCrash" || failure.detail === wanted.detail;
+}
+
+function lineOf({ detail }: Failure): string | undefined {
+  return /:(\d+)\)$/.exec(detail)?.[1];
 }
 
 /** Leaves out ever smaller parts until no single item can be left out. `stillFails` gets the items that remain. */

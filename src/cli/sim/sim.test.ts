@@ -182,6 +182,14 @@ describe("quorate sim", () => {
     expect(await sim(args)).toMatchObject({ code: exitCodes.ok, out: "Seed 1 finds no failure.\n" });
   });
 
+  it("shrinks a scenario to a run that fails at the same line, with the same clients", async () => {
+    const served = "expect clients are served within";
+    const scenario = fileWith(`title: Fails\nclients: 8\n${served} 5s\n${served} 1ms`);
+    const { out } = await sim(["--scenario", scenario, "--seed", "3", "--shrink", `${scenario}.json`]);
+    expect(out).toContain(":4)");
+    expect(out).toContain("clients.count: 8");
+  });
+
   it("checks where it will write a shrunk run before it searches", async () => {
     const scenario = fileWith("title: Fails\nexpect a1 is down");
     const folder = join(temporaryFolder(), "missing");

@@ -103,6 +103,11 @@ describe("a scenario", () => {
     expect(parse("title: A scenario", ...lines).warnings).toEqual([expect.stringMatching(/:2: .* nothing/)]);
   });
 
+  it("warns of quorums that only Multi-Paxos has", () => {
+    expect(parse("title: A", "quorums: 1, 3").warnings).toEqual([expect.stringMatching(/:2: .* paxos/)]);
+    expect(parse("title: A", "quorums: 1, 3", "mechanism: paxos").warnings).toEqual([]);
+  });
+
   it("has whole sizes", () => {
     expect(worldOf("log kept: 1.005KB").log.limits.logKeptBytesMax).toBe(1005);
   });

@@ -6,7 +6,7 @@ import { commands, end, repeat, type Command } from "./commands.ts";
 import { readConditions } from "./conditions.ts";
 import { Reader, type Chosen, type Expectation, type KindReaders } from "./forms.ts";
 import { kinds } from "./kinds.ts";
-import { agentsOption, newcomersOption, options, type Option } from "./scenario-options.ts";
+import { agentsOption, newcomersOption, options, quorumsOption, type Option } from "./scenario-options.ts";
 import type { ScenarioRun, Script, Wait } from "./run.ts";
 import { ScenarioError, wordsOf, type SourcePosition, type Word } from "./words.ts";
 
@@ -26,7 +26,7 @@ export interface Scenario {
   /** Its first line that needs Raft or Multi-Paxos. */
   readonly needsLog?: SourcePosition | undefined;
   readonly linesBeforeCommands?: number;
-  /** Names the expectations that can't fail. */
+  /** Names the lines that mislead, like expectations that can't fail. */
   readonly warnings?: readonly string[];
 }
 
@@ -76,16 +76,17 @@ export function parseScenario(
   const head = lines.slice(0, bodyAt === -1 ? lines.length : bodyAt).map(readOption);
   const agents = countOf(head, agentsOption, [1, agentsMax]) ?? agentsUsual;
   countOf(head, newcomersOption, [0, agents - 1]);
+  const named = head.findLast(({ option }) => option.form.text.startsWith("mechanism"));
+  const mechanism = mechanisms.find((each) => named?.option.form.text.endsWith(each));
+  const quorums = lines[head.findIndex(({ option }) => option === quorumsOption)];
+  if (quorums !== undefined && mechanism !== "paxos")
+    quorums.warning = `${file}:${quorums.place.line}: real Raft groups refuse these quorums. Add "mechanism: paxos".`;
   return {
     name,
     title: sentence,
     world: worldOf(head),
     script: readBody(lines.slice(head.length), agents),
-    mechanism: mechanisms.find((each) =>
-      head
-        .findLast(({ option }) => option.form.text.startsWith("mechanism"))
-        ?.option.form.text.endsWith(each),
-    ),
+    mechanism,
     needsLog: lines.find(({ isForAll }) => isForAll === false)?.place,
     linesBeforeCommands: head.at(-1)?.place.line ?? first + 1,
     warnings: lines.flatMap(({ warning }) => warning ?? []),

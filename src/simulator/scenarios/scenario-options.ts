@@ -53,6 +53,15 @@ export const newcomersOption: Option = option("newcomers: NUMBER", (_usual, { nu
   joiners: number,
 }));
 
+/** A size may exceed the number of agents: `quorumOf` adjusts it. */
+export const quorumsOption: Option = between(
+  1,
+  limits.votersMax,
+  option("quorums: NUMBERS", (_usual, { numbers: [replicationQuorum = 1, electionQuorum = 1] }) => ({
+    quorums: { replicationQuorum, electionQuorum },
+  })),
+);
+
 /** We apply them in this order, so later ones can use or override earlier ones. */
 export const options: readonly Option[] = [
   agentsOption,
@@ -62,14 +71,7 @@ export const options: readonly Option[] = [
   // These two have worlds of their own: see `Scenario.mechanism`.
   forAll(option("mechanism: pbft", () => ({}))),
   forAll(option("mechanism: gossip", () => ({}))),
-  // A size may exceed the number of agents: `quorumOf` adjusts it.
-  between(
-    1,
-    limits.votersMax,
-    option("quorums: NUMBERS", (_usual, { numbers: [replicationQuorum = 1, electionQuorum = 1] }) => ({
-      quorums: { replicationQuorum, electionQuorum },
-    })),
-  ),
+  quorumsOption,
   between(
     0,
     limits.priorityMax,
