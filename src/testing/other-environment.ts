@@ -40,9 +40,14 @@ function withLocale(method: Callable, at: number): Callable {
 /** 400 days and 15:23:17, so that each part of a date differs, also the time of day. */
 const shiftMs = (((400 * 24 + 15) * 60 + 23) * 60 + 17) * 1000;
 
+/** Runs it with an earlier and a later clock: only a later one shows a deadline that has not passed yet. */
+export function inOtherEnvironments<T>(run: () => T): readonly T[] {
+  return [-shiftMs, shiftMs].map((aheadMs) => inOtherEnvironment(run, aheadMs));
+}
+
 /** `Math.random` stays: it gives other numbers anyway. */
-export function inOtherEnvironment<T>(run: () => T, clock: "behind" | "ahead" = "behind"): T {
-  const origin = Date.now() + (clock === "ahead" ? shiftMs : -shiftMs);
+export function inOtherEnvironment<T>(run: () => T, aheadMs: number = -shiftMs): T {
+  const origin = Date.now() + aheadMs;
   let ticks = 0;
   const now = (): number => origin + (ticks += 7);
   // Not a subclass, of which earlier dates would be no instances.

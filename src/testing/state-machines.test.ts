@@ -145,6 +145,8 @@ describe("queues", () => {
   );
 });
 
+const tomorrow = Date.now() + 86_400_000;
+
 const stock = defineMachine({
   version: 1,
   initial: () => ({ items: {} as Record<string, number>, taken: 0 }),
@@ -264,6 +266,8 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
   "older versions, and the change to the newest, give every agent the same state": {
     "its migration reads a clock": () =>
       versionsOf({ migrate: () => ({ items: {}, taken: new Date().getTime() }) }),
+    "its migration drops what has expired by its clock": () =>
+      versionsOf({ migrate: (old) => (Date.now() < tomorrow ? old : { items: {}, taken: 0 }) }),
     "its earlier version answers with Math.random": () =>
       versionsOf({ earlier: { ...stock, commands: { draw: () => Math.random() } } }),
     "its earlier version uses Math.random": () =>
@@ -427,7 +431,6 @@ describe("a machine with a flaw fails the test for that flaw", () => {
   });
 
   it("a machine that compares a deadline of tomorrow with its clock fails", async () => {
-    const tomorrow = Date.now() + 86_400_000;
     const create = () => machineFrom({ ...stock, commands: { draw: () => Date.now() < tomorrow } });
     const runs: (() => Promise<void>)[] = [];
     runStateMachineTests((_title, run) => runs.push(run), { ...ofStock, create });

@@ -18,7 +18,7 @@ import {
 import { isPlainSnapshot, plainVersion } from "../state/define-machine.ts";
 import { rangeOf } from "../state/machines.ts";
 import { queryWritesMessage } from "../state/undo.ts";
-import { inOtherEnvironment } from "./other-environment.ts";
+import { inOtherEnvironments } from "./other-environment.ts";
 import { demand, forSeeds, type Seeds, type TestFunction } from "./cases.ts";
 import { flipped, joined, noise, recut } from "./damage.ts";
 
@@ -241,9 +241,7 @@ const machineTests: MachineTests = {
     const here = new TestReplica(subject);
     const steps = here.steps(commands, prng);
     const own = here.run(steps);
-    // A deadline that has not passed looks the same to an earlier clock.
-    for (const clock of ["behind", "ahead"] as const) {
-      const other = inOtherEnvironment(() => new TestReplica(subject).run(steps), clock);
+    for (const other of inOtherEnvironments(() => new TestReplica(subject).run(steps))) {
       const how = here.difference(steps, own, other);
       demand(how === undefined, `two agents differ ${how}. ${outsideHint}`);
     }
@@ -273,10 +271,11 @@ const machineTests: MachineTests = {
       }
     };
     const own = runOn(here);
-    const other = inOtherEnvironment(() => runOn(new TestReplica(subject)));
-    const how = here.difference(steps, own[0], other[0]);
-    demand(how === undefined, `under version ${oldest}, two agents differ ${how}. ${outsideHint}`);
-    demand(isSame(own[1], other[1]), `two agents differ in state after the change to version ${newest}`);
+    for (const other of inOtherEnvironments(() => runOn(new TestReplica(subject)))) {
+      const how = here.difference(steps, own[0], other[0]);
+      demand(how === undefined, `under version ${oldest}, two agents differ ${how}. ${outsideHint}`);
+      demand(isSame(own[1], other[1]), `two agents differ in state after the change to version ${newest}`);
+    }
   },
 
   "a refused command changes nothing": (subject, prng, commands) => {
