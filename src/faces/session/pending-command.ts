@@ -37,8 +37,8 @@ type Resolve = (value: unknown) => void;
 type Reject = (error: unknown) => void;
 
 // One executor for all promises: a closure for each would double what a call allocates.
-let newResolve: Resolve;
-let newReject: Reject;
+let newResolve: Resolve | undefined;
+let newReject: Reject | undefined;
 const capture = (resolve: Resolve, reject: Reject): void => {
   newResolve = resolve;
   newReject = reject;
@@ -85,8 +85,8 @@ export class PendingCommand extends Waiter {
   isCharged = false;
   #isFiller = false;
   readonly #owner: CommandOwner;
-  readonly #resolve: Resolve = newResolve;
-  readonly #reject: Reject = newReject;
+  readonly #resolve: Resolve = newResolve!;
+  readonly #reject: Reject = newReject!;
 
   constructor(
     owner: CommandOwner,
@@ -96,6 +96,8 @@ export class PendingCommand extends Waiter {
     signal: AbortSignal | undefined,
   ) {
     super();
+    // They would keep this command's answer or error alive until the next command.
+    newResolve = newReject = undefined;
     this.#owner = owner;
     this.command = command;
     this.entry = entry;
