@@ -329,7 +329,8 @@ function checkedBody(schema: v.GenericSchema | undefined, bytes: Buffer): unknow
   if (schema === undefined) return checkNoBody(bytes);
   const body = parseBody(bytes);
   const copy = checked("The body", schema, body);
-  return copy === body || Array.isArray(body) ? body : { ...(copy as object), ...(body as object) };
+  // Valibot takes `[]` for an empty object, which then needs its defaults, too.
+  return copy === body || Array.isArray(copy) ? body : { ...(copy as object), ...(body as object) };
 }
 
 export function refuse(response: ServerResponse, error: unknown): void {

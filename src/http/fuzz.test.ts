@@ -24,7 +24,8 @@ afterAll(async () => agent.close());
 
 /** What is wrong with the answer; undefined if a program can use it. */
 async function faultOf(request: string): Promise<string | undefined> {
-  const answer = await rawRequest(port, request);
+  // We leave before the test times out, so that a request that hangs is printed.
+  const answer = await rawRequest(port, request, 15_000);
   const about = `${JSON.stringify(request.slice(0, 1000))} got ${JSON.stringify(answer)}`;
   if (answer === undefined) return about;
   const { status, body } = answer;
@@ -88,4 +89,9 @@ test("clients that disconnect midway leak no memory", async () => {
   };
   await expect.poll(keptCount).toBe(0);
   expect(await agent.ask("GET", "/healthz")).toMatchObject({ status: 200 });
+});
+
+test("a body of [] gets the defaults of an empty object", async () => {
+  const answer = await agent.ask("POST", "/v1/gates/unheld/doubt?claim=a", []);
+  expect(answer).toMatchObject({ status: 200, inDoubt: false });
 });
