@@ -109,7 +109,7 @@ export const accessRoutes: readonly Route[] = [
       const [history, until] = [new History(client), within(wait)];
       const commands: LoggedCommand[] = [];
       let at = from;
-      const hasMore = (): boolean => (at ?? 1) <= appliedIndex;
+      const hasMore = (): boolean => Math.max(at ?? 1, 1) <= appliedIndex;
       while (hasMore() ? commands.length < pageCommands : from !== undefined && commands.length === 0) {
         const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: hasMore() ? signal : until };
         const page = await unlessEnded(history.read(at, call));

@@ -27,9 +27,11 @@ async function read({
   const applied = hub.appliedIndex;
   const until = from === undefined ? signal : within(wait);
   let after: number | undefined = from;
-  while (from !== undefined || (after ?? 1) <= applied) {
+  // The first entry has the index 1, so an empty log has nothing from 0 either.
+  const hasMore = (): boolean => Math.max(after ?? 1, 1) <= applied;
+  while (from !== undefined || hasMore()) {
     // `wait` limits only the wait for new entries.
-    const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: (after ?? 1) <= applied ? signal : until };
+    const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: hasMore() ? signal : until };
     const page = await unlessEnded(readEntries(client, after, call));
     if (page === undefined) break;
     if (page.entries.length > 0) return page;

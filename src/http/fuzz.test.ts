@@ -95,3 +95,13 @@ test("a body of [] gets the defaults of an empty object", async () => {
   const answer = await agent.ask("POST", "/v1/gates/unheld/doubt?claim=a", []);
   expect(answer).toMatchObject({ status: 200, inDoubt: false });
 });
+
+test.each(["decisions", "log"])(
+  "a long poll of an empty group's %s from 0 ends after its wait",
+  async (path) => {
+    const empty = await agentByHttp();
+    onTestFinished(async () => empty.close());
+    expect(empty.runtime.hub("signed")!.appliedIndex).toBe(0);
+    expect(await empty.ask("GET", `/v1/${path}?group=signed&from=0&wait=5ms`)).toMatchObject({ status: 200 });
+  },
+);
