@@ -46,7 +46,7 @@ export function inOtherEnvironments<T>(run: () => T): readonly T[] {
 }
 
 /** `Math.random` stays: it gives other numbers anyway. */
-export function inOtherEnvironment<T>(run: () => T, aheadMs: number = -shiftMs): T {
+function inOtherEnvironment<T>(run: () => T, aheadMs: number): T {
   const origin = Date.now() + aheadMs;
   let ticks = 0;
   const now = (): number => origin + (ticks += 7);
