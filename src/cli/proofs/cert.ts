@@ -72,11 +72,8 @@ function getCommand(context: CommandContext): Command {
     const bytes = await host.group(groupDefault, { mechanism: "pbft" }).certificateOf(decision, call);
     const verdict = verifiedCertificate(bytes, options, context);
     // A lying agent can send a valid certificate of another decision.
-    if (
-      key === undefined
-        ? requestId !== undefined && requestId !== verdict.requestId
-        : !changesKey(verdict, key)
-    )
+    const isOtherRequest = requestId !== undefined && requestId !== verdict.requestId;
+    if (isOtherRequest || (key !== undefined && !changesKey(verdict, key)))
       throw invalidProof("The agent's certificate", "it is about another decision", askAnother);
     if (!saveFile(bytes, options, context)) return;
     context.result({ file: out, text: commandText(verdict), ...verdict }, [
