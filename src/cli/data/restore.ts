@@ -179,7 +179,8 @@ export async function backupToRestore(
       `In ${later}/kinds.json, replace its null by its kind, like "gates", "map" or "custom". Then repeat this.`,
     );
   const recorded = () => kinds?.machinesOf(group, "all programs");
-  const isExact = recorded() !== undefined;
+  const states = recorded();
+  const isExact = states !== undefined;
   const backup = await withProgress(context, async (tell) => {
     const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context), {
       isExact,
@@ -195,7 +196,7 @@ export async function backupToRestore(
   const needsProgram =
     group !== groupDefault ||
     backup.lacked.length > 0 ||
-    Object.entries(recorded() ?? {}).some(([name, machine]) => stockKindOf(machine) !== name) ||
+    Object.entries(states ?? {}).some(([name, machine]) => stockKindOf(machine) !== name) ||
     backup.report.machines.some((name) => !standardKinds.has(name));
   if (needsProgram)
     warnings.push(
