@@ -178,13 +178,16 @@ class Quorate:
         """Repeats the request until it is granted, and then in a thread, which renews what it was granted. `renewal`: another path for that."""
         query["ttl"], until = f"{ttl}s", _now() + wait
         while True:
-            asked = _now()
+            # A gate's first refusal names its cluster, so we ask for that at once. A restored cluster may lack the rule or the run.
+            asked, waits = _now(), wait and query.get("corrects") != "true"
             try:
-                answer = self.ask(*request, **query, **({"wait": _span(until)} if wait else {}))
+                answer = self.ask(*request, **query, **({"wait": _span(until)} if waits else {}))
             except QuorateError as error:
                 mayPass = "remainingMs" in error.found or error.found.get("kind") in ("asking", "uncertified")
                 if not mayPass or _now() >= until:
                     raise
+                if "cluster" in error.found:
+                    query["cluster"] = error.found["cluster"]
                 continue
             finally:
                 _repeats(query)

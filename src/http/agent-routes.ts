@@ -1,6 +1,7 @@
 /** The agent itself: liveness, readiness, metrics and status. */
 import * as v from "valibot";
 
+import { toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { forEachGroup, hasLeader, metricsOf } from "./metrics.ts";
@@ -73,9 +74,16 @@ export const agentRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/status",
     does: "Returns the status of the agent and its groups.",
-    answer: v.object({ agent: v.string(), address: v.string(), version: v.string(), groups: v.array(group) }),
+    answer: v.object({
+      agent: v.string(),
+      cluster: v.string(),
+      address: v.string(),
+      version: v.string(),
+      groups: v.array(group),
+    }),
     run: async ({ agent }) => ({
       agent: agent.id,
+      cluster: toHex(agent.cluster),
       address: agent.address,
       version: programVersion,
       groups: agent.groups

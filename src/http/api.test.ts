@@ -130,6 +130,18 @@ test("an action runs once, and its receipt is kept", async () => {
   });
 });
 
+test("a request that names another cluster has no effect", async () => {
+  const { cluster } = await agent.ask("GET", "/v1/status");
+  const begin = "/v1/gates/pinned/begin?cluster=";
+  const refused = { status: 410, code: "COMPACTED", outcome: "notDone" };
+  expect(await agent.ask("POST", `${begin}${"0".repeat(32)}`, {})).toMatchObject(refused);
+  expect(await agent.ask("POST", `${begin}${String(cluster)}`, {})).toMatchObject({ kind: "run" });
+  expect(await agent.ask("POST", `${begin}${String(cluster)}`, {})).toMatchObject({
+    status: 409,
+    found: { cluster },
+  });
+});
+
 test("cross-origin requests are refused, and so are bodies that need no CORS preflight", async () => {
   expect(await agent.ask("GET", "/v1/map", undefined, { origin: "http://evil.example" })).toMatchObject({
     status: 403,

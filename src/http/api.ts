@@ -66,10 +66,11 @@ export async function answer(
     const { route } = row;
     const lastEvent = route.stream && headers["last-event-id"];
     const query = queryOf(row, search, lastEvent, agent);
-    const { group, as, timeout } = query;
+    const { group, as, timeout, cluster } = query;
     const proposer = nameOf(as, proofOf(client)?.name);
     checkRole(route, agent, client);
     checkEntrance(route, request);
+    checkCluster(cluster, agent);
     const body =
       route.method === "GET"
         ? undefined
@@ -170,6 +171,15 @@ function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): vo
     "DENIED",
     "This path is answered only on the Unix socket.",
     "Use curl --unix-socket DATA/agent.sock.",
+  );
+}
+
+function checkCluster(wanted: string | undefined, { cluster }: AgentRuntime): void {
+  if (wanted === undefined || wanted === toHex(cluster)) return;
+  throw notDone(
+    "COMPACTED",
+    `This agent belongs to another cluster than ${wanted}.`,
+    "If it has replaced yours, it may lack rules, runs or votes. Check that before you repeat the call.",
   );
 }
 

@@ -1,6 +1,7 @@
 /** Gates: actions that run at most once. A client calls begin, runs the action, and calls finish with a receipt. */
 import * as v from "valibot";
 
+import { toHex } from "../core/byte-text.ts";
 import { asUnknownOutcome, isTemporary } from "../faces/call.ts";
 import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
 import { storedReason } from "../faces/gates/gate-hold.ts";
@@ -58,14 +59,15 @@ const refusals = {
   refused: ["was refused by an approver", "`found` has the reason. Don't ask again with the same arguments."],
 } as const;
 
-/** The error for an action that must not run now. */
+/** The error for an action that must not run now. It names the cluster, so that a client's wait does not go on in a restored one. */
 function refusalOf(
   name: string,
   answer: Exclude<EnterAnswer, { readonly kind: "yours" | "alreadyRan" | "showArguments" }>,
+  cluster: string,
 ): HttpError {
   const { kind, ...found } = answer;
   const [says, hint] = refusals[kind];
-  return new HttpError("CONFLICT", `The gate ${name} ${says}.`, hint, { kind, ...found });
+  return new HttpError("CONFLICT", `The gate ${name} ${says}.`, hint, { kind, ...found, cluster });
 }
 
 /** Sends a command of the gate's holder. `isDone` is false if the claim does not allow it. */
@@ -150,7 +152,13 @@ export const gateRoutes: readonly Route[] = [
       v.object({ kind: v.literal("run"), name: v.string(), claim, token, ttlMs: v.number() }),
       v.object({ kind: v.literal("alreadyRan"), name: v.string(), receipt: json, by: v.string() }),
     ]),
-    found: { 409: v.looseObject({ kind: v.picklist(Object.keys(refusals)), token: v.optional(token) }) },
+    found: {
+      409: v.looseObject({
+        kind: v.picklist(Object.keys(refusals)),
+        cluster: v.string(),
+        token: v.optional(token),
+      }),
+    },
     run: async (request) => {
       const { query, body, group, signal } = request;
       const table = group().gates;
@@ -179,7 +187,7 @@ export const gateRoutes: readonly Route[] = [
       const answer = await releaseOnFailure(table, query.claim, { name, claim: own }, asking, "withdraw");
       if (answer.kind === "yours") return { kind: "run", name, claim: own, token: answer.token, ttlMs };
       if (answer.kind === "alreadyRan") return { ...answer, name };
-      throw refusalOf(name, answer);
+      throw refusalOf(name, answer, toHex(request.agent.cluster));
     },
   }),
   route({

@@ -63,6 +63,7 @@ export const common: {
   readonly group: QueryParameter<string>;
   readonly as: QueryParameter<string | undefined>;
   readonly timeout: QueryParameter<number | undefined>;
+  readonly cluster: QueryParameter<string | undefined>;
 } = {
   group: withDefault(v.string(), groupDefault, "The group."),
   as: optional(
@@ -77,6 +78,10 @@ export const common: {
     "The name that the client acts under. Default: the name of its certificate or token, otherwise http",
   ),
   timeout: optional(v.pipe(time, atMostADay), "How long to wait for the group's answer. Default: 5s"),
+  cluster: optional(
+    v.pipe(v.string(), v.regex(/^[\da-f]{32}$/, "Give the id that /v1/status shows")),
+    "The id of your cluster, from /v1/status. Another cluster, such as a restored one, does nothing and answers 410.",
+  ),
 };
 
 /** For routes that support long polling: `?from=INDEX&wait=30s`. */

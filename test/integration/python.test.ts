@@ -315,6 +315,23 @@ test("a caller whose grant has expired during a pause asks again, and corrects o
   expect(await outputOf(program)).toBe("ran ['true', 'false']");
 });
 
+test("a wait for approval does not go on in another cluster, which lacks the rule", async () => {
+  await using other = new Workplace();
+  await other.up();
+  const program = python(
+    "q.ask('PUT', '/v1/gate-rules/approved', {'approvers': ['ann'], 'needed': 1})",
+    `os.chdir(${JSON.stringify(other.folder)})`,
+    "ask = q.ask",
+    "def moving(*request, **query):",
+    "  q.ask = Quorate().ask",
+    "  return ask(*request, **query)",
+    "q.ask = moving",
+    "try: q.once('approved', 1, print)",
+    "except QuorateError as error: print(error.code, error.outcome)",
+  );
+  expect(await outputOf(program)).toBe("COMPACTED notDone");
+});
+
 test("NothingDone of an inner gate does not free the outer one, whose action has begun", async () => {
   const program = python(
     "def fail(args): raise NothingDone()",
