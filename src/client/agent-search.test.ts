@@ -80,6 +80,23 @@ async function overdue(...others: string[]) {
   return { groups, pool, gateway, log, link };
 }
 
+test("an agent that refuses the client's keys does not hide that the others are only down", async () => {
+  const { agents, groups } = await fakeCluster(2);
+  leads(groups, 0);
+  const refusal = notDone("DENIED", "its keys have ended.", "Renew them.");
+  const identify = vi.spyOn(agents[1]!.guard, "identify").mockReturnValue(refusal);
+  const { gateway } = client({ agents: agents.map(({ address }) => address) });
+  await until(() => gateway.agent === "agent_1", "it is there");
+  await agents[0]!.close();
+  await until(() => gateway.problem()?.message.includes(refusal.message) === true, "it is refused");
+  expect(gateway.problem()?.code).toBe("CANNOT_CONNECT");
+  // Once all agents refuse it, waiting is of no use.
+  const restarted = new FakeAgent("agent_1", agents[0]!.port);
+  vi.spyOn(restarted.guard, "identify").mockImplementation(identify);
+  await restarted.start();
+  await until(() => gateway.problem()?.code === "DENIED", "all refuse it");
+});
+
 /** An agent of another cluster, which leads it in term 5. */
 async function stranger() {
   const watch = vi.spyOn(ClientPool.prototype, "watch");

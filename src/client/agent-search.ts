@@ -69,6 +69,8 @@ export class AgentSearch {
   /** Set while the agent in use knows no leader: until when we wait for its election, on `performance.now()`. */
   #electionEndMs: number | undefined;
   #problem: QuorateError | undefined;
+  /** Why each address that is down could not be reached, since we last had an agent. */
+  readonly #outages = new Map<string, QuorateError>();
   /** A denial in this round. It counts only at the round's end: an agent that does not host the group does not know its tokens. */
   #denial: QuorateError | undefined;
   /** Of the agent in use, or of the last one. */
@@ -201,10 +203,19 @@ export class AgentSearch {
       lost: (error) => {
         if (error.code === "OVERLOADED") this.#cluster.skippedEarly();
         if (error.message.startsWith(deniedStart) && !this.#isOutsider(target)) this.#denial = error;
-        this.#drop(contact, error);
+        this.#drop(contact, this.#withOutages(target, error));
       },
     };
     contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
+  }
+
+  /** `DENIED` ends a caller's wait. One agent's expired keys must not do that while agents that served us are only down. */
+  #withOutages(target: string, error: QuorateError): QuorateError {
+    if (error.code === "CANNOT_CONNECT") this.#outages.set(target, error);
+    else this.#outages.delete(target);
+    const [outage] = this.#outages.values();
+    if (error.code !== "DENIED" || outage === undefined || this.#lastReport === undefined) return error;
+    return notDone(outage.code, `${outage.message} ${error.message}`, error.hint, error);
   }
 
   /** Whether the last agent in use has named this address as that of an agent outside the group. */
@@ -298,6 +309,7 @@ export class AgentSearch {
     this.#answerTimeoutMs = answerTimeoutMsMin;
     this.#problem = undefined;
     this.#denial = undefined;
+    this.#outages.clear();
     this.#backOff.reset();
     this.#cluster.settled(link.cluster);
     this.#user.moved(link);
