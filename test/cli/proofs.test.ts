@@ -4,8 +4,9 @@
  */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 
+import { GroupProofs } from "../../src/agent/proofs/group-proofs.ts";
 import { freePort } from "../support/runtime.ts";
 import { Workplace, type Running } from "./harness.ts";
 
@@ -55,6 +56,11 @@ describe("proofs", { timeout: 120_000 }, () => {
     expect(await refusalOf(place, "cert", "get", "nobody")).toContain("NO_SUCH_KEY");
     expect(await refusalOf(place, "cert", "get", "--index", "1")).toContain("one of the group's own");
     expect(await refusalOf(place, "cert", "get")).toContain("Name one decision.");
+    // The agents lie: whatever they are asked, they send the valid certificate of the failed transaction.
+    const lie = vi.spyOn(GroupProofs.prototype, "certificateOf").mockReturnValue(readFileSync("late.cert"));
+    onTestFinished(() => lie.mockRestore());
+    for (const asked of [["model"], ["--request-id", "order-17"]])
+      expect(await refusalOf(place, "cert", "get", ...asked)).toContain("about another decision");
     await place.stopServing();
 
     const verdict = await place.json(["cert", "verify", "order.cert", "--offline", "--members", members]);
