@@ -115,9 +115,13 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     createDataFolder(path, { agent: "agent_1" });
     const first = await FolderLock.acquire(path);
     expect(first.loss()).toBeUndefined();
+    // A slow removal has got this far.
+    rmSync(join(path, "owner.1"));
+    expect(first.loss()?.code).toBe("DATA_MISSING");
     rmSync(path, { recursive: true });
     expect(first.loss()?.code).toBe("DATA_MISSING");
     createDataFolder(path, { agent: "agent_1" });
+    expect(first.loss()?.code).toBe("DATA_FOREIGN");
     const second = await FolderLock.acquire(path);
     expect(first.loss()?.code).toBe("DATA_FOREIGN");
     first.release();

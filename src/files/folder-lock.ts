@@ -21,6 +21,7 @@ import { randomBytes } from "node:crypto";
 import {
   closeSync,
   existsSync,
+  fstatSync,
   linkSync,
   openSync,
   readFileSync,
@@ -132,7 +133,7 @@ export class FolderLock {
     } catch (error) {
       // Other read errors don't say who owns the folder.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") return undefined;
-      return existsSync(this.#folder) ? taken(this.#folder) : gone(this.#folder);
+      return isReplaced(this.#folder, this.#opened) ? taken(this.#folder) : gone(this.#folder);
     }
   }
 
@@ -381,10 +382,19 @@ function socketFor(world: string, folder: string, name: string): string {
   return join(world === "" ? folder : "/dev/null", name);
 }
 
+/** Whether it has a later owner, or is no longer the folder that we have opened. That it exists is not enough: `rm -r` empties it first. */
+function isReplaced(folder: string, opened: number | undefined): boolean {
+  try {
+    return newestIn(folder) > 0 || (opened !== undefined && fstatSync(opened).ino !== statSync(folder).ino);
+  } catch {
+    return existsSync(folder);
+  }
+}
+
 function gone(folder: string): QuorateError {
   return notDone(
     "DATA_MISSING",
-    `The folder ${folder} was removed or moved while it was in use.`,
+    `The folder ${folder}, or its lock, was removed or moved while it was in use.`,
     "What ran there has ended. Start it where the folder is now, or put it back as it last was.",
   );
 }
