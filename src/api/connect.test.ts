@@ -36,5 +36,7 @@ test("the first group uses the connection that has found the agent", async () =>
   await using host = await connect({ agents: [agents[0]!.address] });
   const group = host.group();
   await expect.poll(() => group.status().leader).toBe("agent_1");
-  expect(dialled).toHaveBeenCalledOnce();
+  // The spy also sees the sockets of other test files in this process.
+  const targets = dialled.mock.calls.flat(2);
+  expect(targets.filter((to) => (to as { port?: number } | null)?.port === agents[0]!.port)).toHaveLength(1);
 });
