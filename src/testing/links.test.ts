@@ -85,6 +85,21 @@ const flaws: Readonly<Record<string, Flaw>> = {
       };
     },
   },
+  "the messages of one turn keep their own receivers and bytes": {
+    network: (network) => {
+      const receivers: Parameters<Network["send"]>[0][] = [];
+      return {
+        send: (to, ...rest) => {
+          receivers.push(to);
+          network.send(receivers[0]!, ...rest);
+        },
+        flush: () => {
+          receivers.length = 0;
+          network.flush();
+        },
+      };
+    },
+  },
   "a large message arrives": changing((bytes) => bytes.subarray(0, 65_536)),
   "after a flood, which may lose messages, the next message arrives": {
     events: (sound) => {

@@ -9,6 +9,7 @@ import {
   ByteReader,
   ByteWriter,
   type Channel,
+  emptyBytes,
   equalBytes,
   type GroupName,
   groupName,
@@ -54,6 +55,7 @@ interface TestMessage {
 }
 
 const group = groupName("acceptance");
+/** Without `lazy`, which a later message may replace, and `datagram`, which only gossip uses. */
 const channels: readonly Channel[] = ["urgent", "stream", "bulk"];
 
 const codec: MessageCodec = {
@@ -196,7 +198,7 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
   "a message arrives unchanged, with its sender, and only where it was sent": async (net, prng) => {
     const [one, other, third] = threeOf(net);
     const sent: (readonly [from: TestAgent, to: TestAgent, channel: Channel, bytes: Uint8Array])[] = [];
-    for (const channel of channels)
+    for (const channel of [...channels, "lazy"] as const)
       sent.push([one, other, channel, noise(prng, 1000)], [other, one, channel, noise(prng, 1000)]);
     for (const [number, [from, to, channel, bytes]] of sent.entries())
       await net.arrives(from, to, { number, bytes: bytes.slice() }, channel);
@@ -245,13 +247,33 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
     }
   },
 
+  "the messages of one turn keep their own receivers and bytes": async (net, prng) => {
+    const [one, other, third] = threeOf(net);
+    const receiverOf = (number: number): TestAgent => (number % 2 === 0 ? other : third);
+    const sent = Array.from({ length: 40 }, (_, number) => (number === 0 ? emptyBytes : noise(prng)));
+    net.turn(one, (network) => {
+      for (const [number, bytes] of sent.entries())
+        network.send(receiverOf(number).id, group, "stream", { number, bytes });
+    });
+    for (const [number, bytes] of sent.slice(0, 2).entries())
+      await net.arrives(one, receiverOf(number), { number, bytes });
+    for (const agent of [other, third]) {
+      for (const { number, bytes } of agent.received) {
+        demand(agent === receiverOf(number), "a message reaches the receiver of another one of its turn");
+        demand(equalBytes(bytes, sent[number]!), "a message is changed by another one of its turn");
+      }
+    }
+  },
+
   "a large message arrives": async (net, prng) => {
     const [one, other] = threeOf(net);
-    const bytes = new Uint8Array(1_000_000).map((_, at) => (at * 31 + prng.between(0, 1)) & 0xff);
-    await net.arrives(one, other, { number: 1, bytes });
+    const large = new Uint8Array(1_000_000).map((_, at) => (at * 31 + prng.between(0, 1)) & 0xff);
+    // Several, so that links which reuse a large buffer overwrite the first.
+    for (const [number, channel] of (["stream", "bulk", "stream", "bulk"] as const).entries())
+      await net.arrives(one, other, { number, bytes: large.subarray(number) }, channel);
     demand(
-      equalBytes(other.received[0]?.bytes ?? new Uint8Array(0), bytes),
-      "a large message arrives changed",
+      other.received.every(({ number, bytes }) => equalBytes(bytes, large.subarray(number))),
+      "a large message arrives changed, or changes later",
     );
   },
 
