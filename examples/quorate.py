@@ -136,7 +136,7 @@ class Quorate:
                 if error.code not in OUTAGES or _now() >= until:
                     detail, hint = "The action has run, but its receipt may not be stored.", "See `quorate gates`."
                     if error.code == "CONFLICT":
-                        detail, hint = "The action has run, but somebody has settled that it did not.", "It may have run twice."
+                        detail, hint = "The action has run, but somebody has settled that it did not, or has replaced the cluster.", "It may have run twice."
                     raise QuorateError(error.code, detail, hint, "unknown", {"receipt": receipt}) from error
                 time.sleep(0.5)
 

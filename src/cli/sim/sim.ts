@@ -80,7 +80,7 @@ function withOptions(command: Command): Command {
     )
     .optionsGroup("Details of one run:")
     .option("--log <file>", "with --seed: write all events in words, one per line; - for standard output")
-    .option("--page", "show the run in a browser; without --seed, stories to watch and to break")
+    .option("--page", "show the run in a browser; without other options, stories to watch and to break")
     .option("--trace <file>", "like --log, but as JSON lines (docs/simulation.md)")
     .option(
       "--shrink [file]",
