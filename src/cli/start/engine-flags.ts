@@ -4,7 +4,8 @@ import { setFlagsFromString } from "node:v8";
 
 const engineFlags = {
   // Most of an agent's memory is outside the heap, so the heap is small. V8 would scan all of it whenever it has grown by a third, which
-  // is several times a second under load.
+  // is several times a second under load. With 300, replaying a large log takes a sixth less CPU, but 90,000 gates and a load of request
+  // ids take 40 % more memory. Writes gain nothing.
   "--heap-growing-percent": "=100",
   // Waking helper threads for young objects or dead arrays costs more than it saves.
   "--no-parallel-scavenge": "",
