@@ -16,7 +16,7 @@ import {
   type QuorumOptions,
 } from "../driver/group-options.ts";
 import { checkGossip, type GossipTuning } from "../agent/gossip/tuning.ts";
-import { clusterIdFrom } from "../files/cluster-id.ts";
+import { clusterIdFrom, clusterIdPattern } from "../files/cluster-id.ts";
 import type { Logger } from "../platform/logger.ts";
 import { Credentials } from "../net/tls/credentials.ts";
 import {
@@ -367,7 +367,7 @@ function checkAddress(address: unknown, what: string): string {
 }
 
 function checkCluster(cluster: unknown): Uint8Array {
-  if (typeof cluster === "string" && /^[0-9a-f]{32}$/.test(cluster)) return clusterIdFrom(cluster);
+  if (typeof cluster === "string" && clusterIdPattern.test(cluster)) return clusterIdFrom(cluster);
   throw badOption(
     `cluster is ${shown(cluster)}.`,
     "Give the id that Agent.init gave, or that `quorate doctor` shows: 32 hexadecimal digits in lower case.",

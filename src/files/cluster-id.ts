@@ -7,6 +7,7 @@ import { rulesNumberMax } from "../core/rules.ts";
 import { toHex } from "../core/byte-text.ts";
 
 export const clusterIdBytes = 16;
+export const clusterIdPattern: RegExp = /^[0-9a-f]{32}$/;
 /** Matches any cluster. For clients only. */
 export const anyCluster: Uint8Array = new Uint8Array(clusterIdBytes);
 /** Part of the wire protocol: this refusal has no code of its own, so clients know it by these words. */
@@ -18,7 +19,7 @@ export function clusterIdText(cluster: Uint8Array): string {
 
 /** Throws {@link MalformedError}. */
 export function clusterIdFrom(text: string): Uint8Array {
-  if (!/^[0-9a-f]{32}$/.test(text)) throw new MalformedError("a cluster id is 32 hexadecimal digits");
+  if (!clusterIdPattern.test(text)) throw new MalformedError("a cluster id is 32 hexadecimal digits");
   return new Uint8Array(Buffer.from(text, "hex"));
 }
 

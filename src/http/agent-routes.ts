@@ -1,8 +1,8 @@
 /** The agent itself: liveness, readiness, metrics and status. */
 import * as v from "valibot";
 
-import { toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
+import { clusterIdText } from "../files/cluster-id.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { forEachGroup, hasLeader, metricsOf } from "./metrics.ts";
 import { checkMember } from "./callers.ts";
@@ -83,7 +83,7 @@ export const agentRoutes: readonly Route[] = [
     }),
     run: async ({ agent }) => ({
       agent: agent.id,
-      cluster: toHex(agent.cluster),
+      cluster: clusterIdText(agent.cluster),
       address: agent.address,
       version: programVersion,
       groups: agent.groups

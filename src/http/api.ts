@@ -9,6 +9,7 @@ import { toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { compactedError } from "../faces/stream.ts";
+import { clusterIdText } from "../files/cluster-id.ts";
 import { checkNoBody, parseBody, readBody } from "./body.ts";
 import {
   type CallerGroup,
@@ -175,7 +176,7 @@ function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): vo
 }
 
 function checkCluster(wanted: string | undefined, { cluster }: AgentRuntime): void {
-  if (wanted === undefined || wanted === toHex(cluster)) return;
+  if (wanted === undefined || wanted === clusterIdText(cluster)) return;
   throw notDone(
     "COMPACTED",
     `This agent belongs to another cluster than ${wanted}.`,

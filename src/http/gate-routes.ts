@@ -1,10 +1,10 @@
 /** Gates: actions that run at most once. A client calls begin, runs the action, and calls finish with a receipt. */
 import * as v from "valibot";
 
-import { toHex } from "../core/byte-text.ts";
 import { asUnknownOutcome, isTemporary } from "../faces/call.ts";
 import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
 import { storedReason } from "../faces/gates/gate-hold.ts";
+import { clusterIdText } from "../files/cluster-id.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer, type Json } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, newClaim, releaseOnFailure } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
@@ -187,7 +187,7 @@ export const gateRoutes: readonly Route[] = [
       const answer = await releaseOnFailure(table, query.claim, { name, claim: own }, asking, "withdraw");
       if (answer.kind === "yours") return { kind: "run", name, claim: own, token: answer.token, ttlMs };
       if (answer.kind === "alreadyRan") return { ...answer, name };
-      throw refusalOf(name, answer, toHex(request.agent.cluster));
+      throw refusalOf(name, answer, clusterIdText(request.agent.cluster));
     },
   }),
   route({

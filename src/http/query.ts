@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { groupDefault } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { timeFrom } from "../core/time-text.ts";
+import { clusterIdPattern } from "../files/cluster-id.ts";
 
 /** A query parameter that parses to `T`. */
 export type QueryParameter<T> = v.GenericSchema<string | undefined, T>;
@@ -79,7 +80,7 @@ export const common: {
   ),
   timeout: optional(v.pipe(time, atMostADay), "How long to wait for the group's answer. Default: 5s"),
   cluster: optional(
-    v.pipe(v.string(), v.regex(/^[\da-f]{32}$/, "Give the id that /v1/status shows")),
+    v.pipe(v.string(), v.regex(clusterIdPattern, "Give the id that /v1/status shows")),
     "The id of your cluster, from /v1/status. Another cluster, such as a restored one, does nothing and answers 410.",
   ),
 };
