@@ -358,14 +358,14 @@ export class GroupHub implements GroupObserver {
 
   /** Turns down a command in a session that is not the subscriber's. */
   #isTurnedAway(subscriber: Subscriber, command: Uint8Array): boolean {
-    const fate =
+    const result =
       this.#access && foreignSession(this.#access, clientOf(subscriber), command, this.appliedIndex);
-    if (fate === undefined) return false;
+    if (result === undefined) return false;
     const session = entrySession(command, 0);
     const sequence = entrySequence(command, 0);
     this.#scheduler.soon(() => {
-      if (fate instanceof Uint8Array) subscriber.answered(session, sequence, fate);
-      else subscriber.refused(session, sequence, fate);
+      if (result instanceof Uint8Array) subscriber.answered(session, sequence, result);
+      else subscriber.refused(session, sequence, result);
     });
     return true;
   }

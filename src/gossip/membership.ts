@@ -15,7 +15,7 @@ import {
 } from "./claims.ts";
 import type { LocalHealth } from "./health.ts";
 import type { AgedDoubt, Exchange, MemberChange } from "./messages.ts";
-import { MemberTable } from "./roster.ts";
+import { MemberTable } from "./member-table.ts";
 import type { Sender } from "./sender.ts";
 import { Suspicion, suspicionBounds } from "./suspicion.ts";
 import type { Names } from "./names.ts";

@@ -182,7 +182,7 @@ export type Cancel = () => void;
 export interface ProposeOptions {
   /** Refuse rather than forward. */
   readonly onlyAsLeader?: boolean;
-  /** Tell the listeners how far these commands come (`progressed`), besides their fate. */
+  /** Also report the progress of these commands to the listeners (`progressed`). */
   readonly tracked?: boolean;
 }
 
@@ -197,8 +197,8 @@ export interface Gateway {
    */
   readonly prefersParts?: boolean;
   /**
-   * Hands in commands (each in the form of an entry, `core/entry.ts`), fire and forget: their fate comes to the
-   * listeners, or never. Order is kept; commands that belong to one session must be given in the order of their sequence.
+   * Hands in commands, each in the form of an entry (`core/entry.ts`). The listeners get an answer or a refusal for each, unless it
+   * is lost. The order is kept. Give the commands of one session in the order of their sequences.
    */
   propose(commands: readonly Uint8Array[], options?: ProposeOptions): void;
   /** Another handle has taken over this session, so our listeners need no more of its answers. */

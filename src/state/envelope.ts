@@ -5,7 +5,7 @@
  * command   [u8 length][proposer] [u8 length][machine] [u8 length][request id, may be empty] [command bytes]
  * question  [u8 length][machine] [question bytes]          (also for the filter of a watch)
  * ```
- * Names are UTF-8. The machine "" belongs to the group itself: plain decided values, and the fate of request ids.
+ * Names are UTF-8. The machine "" belongs to the group itself: plain decided values, and the results of request ids.
  */
 import {
   ByteWriter,

@@ -66,7 +66,7 @@ interface WaitingAnswer {
   readonly session: number;
   readonly sequence: number;
   /** Not copied, so an answer that the session table still holds takes no extra memory. */
-  readonly fate: Uint8Array | Refusal;
+  readonly result: Uint8Array | Refusal;
 }
 
 /** Overhead per buffered answer, so that the limit also bounds many small ones. */
@@ -182,8 +182,8 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
 
   answer(group: string, session: number, sequence: number, answer: Uint8Array): void {
     this.#commands.answered(answer.length);
-    const fate = answer.length > answerBytesMax ? forgotten(answer) : answer;
-    this.#tell(group, session, sequence, fate);
+    const result = answer.length > answerBytesMax ? forgotten(answer) : answer;
+    this.#tell(group, session, sequence, result);
   }
 
   refuse(group: string, session: number, sequence: number, refusal: Refusal): void {
@@ -322,12 +322,12 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     return this.#writer.byteLength + this.#writer.openBytes;
   }
 
-  #tell(group: string, session: number, sequence: number, fate: Uint8Array | Refusal): void {
+  #tell(group: string, session: number, sequence: number, result: Uint8Array | Refusal): void {
     if (this.#connection === undefined || this.#connection.isClosed) return;
-    if (this.#waiting.count === 0 && !this.#isBehind) this.#write(group, session, sequence, fate);
+    if (this.#waiting.count === 0 && !this.#isBehind) this.#write(group, session, sequence, result);
     else {
-      this.#waiting.push({ group, session, sequence, fate });
-      this.#hold(sizeOf(fate));
+      this.#waiting.push({ group, session, sequence, result });
+      this.#hold(sizeOf(result));
       this.#checkUnsent();
     }
     this.#sendSoon();
@@ -366,9 +366,9 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
 
   #gatherWaiting(): void {
     while (this.#waiting.count > 0 && this.#gatheredBytes < limits.answerFrameBytesMax) {
-      const { group, session, sequence, fate } = this.#waiting.take();
-      this.#hold(-sizeOf(fate));
-      this.#write(group, session, sequence, fate);
+      const { group, session, sequence, result } = this.#waiting.take();
+      this.#hold(-sizeOf(result));
+      this.#write(group, session, sequence, result);
     }
   }
 
@@ -382,10 +382,10 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     this.#server.held(byBytes);
   }
 
-  #write(group: string, session: number, sequence: number, fate: Uint8Array | Refusal): void {
-    if (fate instanceof Uint8Array) {
-      this.#batch("answers", group, undefined).uint53(session).uint53(sequence).bytes(fate);
-    } else this.#batch("refusals", group, fate).uint53(session).uint53(sequence);
+  #write(group: string, session: number, sequence: number, result: Uint8Array | Refusal): void {
+    if (result instanceof Uint8Array) {
+      this.#batch("answers", group, undefined).uint53(session).uint53(sequence).bytes(result);
+    } else this.#batch("refusals", group, result).uint53(session).uint53(sequence);
   }
 
   /** The open frame for this kind of answer. Starts a new one if the open frame is of another kind, or full. */
@@ -441,8 +441,8 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   }
 }
 
-function sizeOf(fate: Uint8Array | Refusal): number {
-  return waitingAnswerBytes + (fate instanceof Uint8Array ? fate.length : 0);
+function sizeOf(result: Uint8Array | Refusal): number {
+  return waitingAnswerBytes + (result instanceof Uint8Array ? result.length : 0);
 }
 
 function isAsked(answering: Answering, kind: FrameKind): kind is keyof Answering {

@@ -1,7 +1,7 @@
 /** Counts the rounds that an update needs if all agents act in step, as in the formulas of the literature. The production roster selects the peers. */
 import { agentId, emptyBytes, type Address, type Prng } from "../../core/index.ts";
 import type { MemberState } from "../../gossip/claims.ts";
-import { MemberTable } from "../../gossip/roster.ts";
+import { MemberTable } from "../../gossip/member-table.ts";
 
 /** Who sends the update in a call: the caller, the called agent, or either of them. */
 export type Calls = "push" | "pull" | "push-pull";

@@ -151,11 +151,11 @@ export const gossipBugs = [
   {
     pitfall: 61,
     bug: "members behind a gap in the table are picked more often",
-    file: "src/gossip/roster.ts",
+    file: "src/gossip/member-table.ts",
     text: "const state = places[rounds.next(places.length, random)];",
     becomes: "const state = places[looked];",
     unseen: "everybody is picked often enough",
-    test: "src/gossip/roster.test.ts",
+    test: "src/gossip/member-table.test.ts",
     title: "pitfall 61: picks members with equal probability, and all that fit if there are not enough",
   },
   {

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../core/index.ts";
 import { isThere, type MemberState } from "./claims.ts";
 import { Names } from "./names.ts";
-import { MemberTable } from "./roster.ts";
+import { MemberTable } from "./member-table.ts";
 import { aCard, accuse } from "./test-members.ts";
 
 const state = (name: string, kind: MemberState["kind"]): MemberState => {
