@@ -85,4 +85,5 @@ export function receiveHeartbeatAnswer(
   notePledge(state, leading, peer, message);
   noteStaysAwake(leading, peer, message);
   noteHeartbeatAnswered(state, leading, peer);
+  if (state.members.quorums !== undefined) continueTransfer(state, leading);
 }

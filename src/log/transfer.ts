@@ -5,7 +5,7 @@
 import { isJoint, jointVoteResult, present, type AgentId, type Micros, type Refusal } from "../core/index.ts";
 import { priorityDefault } from "./options.ts";
 import type { Progress } from "./progress.ts";
-import { notLeader } from "./reads.ts";
+import { notLeader, startRound } from "./reads.ts";
 import { timeForSyncs } from "./slow-disk.ts";
 import type { LeaderState, LogState } from "./state.ts";
 
@@ -28,6 +28,8 @@ export function transferLeadership(state: LogState, to: AgentId | undefined): { 
   }
   const endsAt = (state.now.monotonic + state.electionTimeoutMax + timeForSyncs(state)) as Micros;
   role.transfer = { to: target.id, beganAt: state.now.monotonic, endsAt, last: state.log.last };
+  // Ask now for the answers that `couldElect` needs. If the group hibernates, waking it does that.
+  if (state.members.quorums !== undefined && state.hibernation === undefined) startRound(state, role);
   sendCampaignNow(state, role, target);
   return { kind: "accepted" };
 }
@@ -71,7 +73,7 @@ function couldElect({ members, self }: LogState, { peers, transfer }: LeaderStat
   return members.quorums === undefined || jointVoteResult(members, hasAnswered) === "won";
 }
 
-/** At each beat: repeats the request, which may be lost, or abandons a transfer that takes too long. */
+/** Repeats the request, which may be lost or have waited for voters, or abandons a transfer that takes too long. */
 export function continueTransfer(state: LogState, leading: LeaderState): void {
   const { transfer } = leading;
   if (transfer === undefined) return;

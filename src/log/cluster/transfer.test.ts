@@ -49,8 +49,8 @@ describe("from one leader to the next", () => {
       cluster.run(1000);
       cluster.pass(1);
       expect(cluster.transfer(cluster.agent(1), 2)).toEqual({ kind: "accepted" });
-      cluster.run(200);
-      expect(leads(cluster.agent(2))).toBe(true);
+      cluster.settle();
+      expect(leads(cluster.agent(2)), "without waiting for a heartbeat").toBe(true);
     },
   );
 
