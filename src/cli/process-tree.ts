@@ -21,15 +21,20 @@ export class ProcessTree {
   /** The program, once it has started. */
   root: ChildProcess | undefined;
   readonly #isGroup: boolean;
+  /** Orphans in our process group come from the program. Not if a script left processes there before it became `quorate` by `exec`. */
+  readonly #ownsOrphans: boolean;
   /** What we found for the last signal. If that ended their parents, we can't find them by ancestry any more. */
   #found = new Map<Target, Place>();
   #foundAtMs = 0;
   /** The signal that has asked the program to end. */
   #ending: NodeJS.Signals | undefined;
 
-  /** `isGroup`: the program has a process group of its own. */
+  /** Create it before the program starts. `isGroup`: the program has a process group of its own. */
   constructor(isGroup: boolean) {
     this.#isGroup = isGroup;
+    const isLeftOver = ({ isOrphan, parent, target }: Process): boolean =>
+      isOrphan || (parent === process.pid && target > 0);
+    this.#ownsOrphans = !isGroup && !processes().some(isLeftOver);
   }
 
   /** Only the program's own group gets a signal that it can pass on. It may keep a worker in another group to end it in order. */
@@ -101,7 +106,7 @@ export class ProcessTree {
     if (this.#isGroup) found.set(-pid, "own");
     else if (exitCode === null && signalCode === null) found.set(targets.get(pid) ?? pid, "own");
     // Ctrl-C at a terminal ends a shell before we can look for its children.
-    if (!this.#isGroup) for (const { target, isOrphan } of all) if (isOrphan) found.set(target, "own");
+    if (this.#ownsOrphans) for (const { target, isOrphan } of all) if (isOrphan) found.set(target, "own");
     // The loop also visits what it adds.
     for (const [above, place] of found) {
       for (const { parent, target, leadsSession } of all) {

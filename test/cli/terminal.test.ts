@@ -34,6 +34,20 @@ describe.runIf(process.platform === "linux")("at a terminal", () => {
     expect(shell.stdout).not.toContain("still run");
   });
 
+  test("a lock does not end what its script had left in the background before it", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    const script = `( (: <go; : >lives) & )
+      exec "$@" lock a -- sh -c 'kill $PPID; exec sleep 60'`;
+    writeFileSync("deploy.sh", script);
+    const shell = inShell(
+      place,
+      `mkfifo go lives; sh deploy.sh "$@"; timeout 10 sh -c ': >go; : <lives'; echo helper $?`,
+    );
+    await shell.exited;
+    expect(shell.stdout).toContain("helper 0");
+  });
+
   test("a question takes its answer after Ctrl-Z and fg", async () => {
     await using place = new Workplace();
     const shell = inShell(place, `"$@" plan; echo stopped; fg`);
