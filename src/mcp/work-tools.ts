@@ -110,7 +110,8 @@ export const workTools: readonly Tool[] = [
         const holders = await face.list().catch(() => []);
         const rivals = inOtherWorktrees(holders, session.name, wanted);
         // Between worktrees the older token wins, so a repeat must not give it up.
-        const keepsOld = rivals.length > 0 && repeated.remainingMs > 0 && session.areas.get(key) === lease;
+        const isOldHeld = repeated.remainingMs > 0 && holders.some(({ token }) => token === repeated.token);
+        const keepsOld = rivals.length > 0 && isOldHeld && session.areas.get(key) === lease;
         if (keepsOld) session.areas.set(key, repeated);
         // Calls that wait together get the same lease.
         if (repeated !== lease) await (keepsOld ? lease : repeated).release();

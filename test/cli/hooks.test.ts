@@ -20,6 +20,7 @@ import * as v from "valibot";
 import { expect, test, vi } from "vitest";
 
 import { run as quorate } from "../../src/cli/program.ts";
+import { connect } from "../../src/index.ts";
 import { allGone, Running, Workplace } from "./harness.ts";
 import { host } from "./mcp-client.ts";
 
@@ -472,6 +473,14 @@ test(
     for (const server of [ann, bob, ann]) await server.call("take_area", { areas: ["a.ts"], intent: "x" });
     expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
     expect(await session("ann").edit("a.ts")).toMatch(/"additionalContext":"In another worktree, claude-2/);
+    // If her area was evicted, a repeat keeps the new one.
+    await using agents = await connect({ data: join(place.folder, ".quorate") });
+    const { areas } = agents.group().state;
+    const hers = async () =>
+      (await areas.list()).filter(({ holder, intent }) => holder === "claude-1" && intent === "x");
+    expect(await areas.evict((await hers())[0]!.token)).toBe(true);
+    await ann.call("take_area", { areas: ["a.ts"], intent: "x" });
+    expect(await hers()).toHaveLength(1);
   },
 );
 
