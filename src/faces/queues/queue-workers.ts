@@ -149,7 +149,7 @@ async function doOneByOne<V extends Json>(
       while (task !== undefined && !mayBeginTask(clock)) await nextTurn(clock);
       // Meanwhile the client may have begun to close, the signal may have aborted, or other tasks may have blocked the renewals.
       if (task?.isEnding === true) continue;
-      if (isOver() || task?.isUnconfirmed === true) await task?.decline();
+      if (isOver() || task?.isOver === true) await task?.decline();
       else if (task === undefined) await parked;
       else {
         idle.gotTask();
