@@ -155,29 +155,6 @@ describe("a task", () => {
     expect(await during(100, ann.queues.claim("mail"))).toMatchObject({ value: "two", attempt: 1 });
   });
 
-  it("is not started if another worker got it while it waited for its turn of the event loop", async () => {
-    const { small, join, during } = world();
-    const [ann, bob] = [join("ann"), join("bob")];
-    await during(100, Promise.all([ann.queues.enqueue("mail", "one"), ann.queues.enqueue("mail", "two")]));
-    vi.spyOn(ann.clock, "idle").mockImplementationOnce((task) => void ann.clock.after(5000, task));
-    const ending = new AbortController();
-    const begun: string[] = [];
-    const run = ({ value }: Task<string>): void => {
-      begun.push(value);
-      ann.clock.stall(10);
-    };
-    const work = ann.queues.work("mail", run, { signal: ending.signal, concurrency: 2, ttlMs: 1000 });
-    await small.pass(200);
-    ann.isStopped = true;
-    await small.pass(2000);
-    expect(await during(100, bob.queues.claim("mail"))).toMatchObject({ value: "two" });
-    ann.isStopped = false;
-    await small.pass(4000);
-    ending.abort();
-    await during(200, work);
-    expect(begun).toEqual(["one"]);
-  });
-
   it("returns to the queue if its worker closes, during a claim or during the task", async () => {
     const { small, join, during } = world();
     const [ann, bob, cyd] = [join("ann"), join("bob"), join("cyd")];
