@@ -29,7 +29,7 @@ groups:
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(quorate_disk_sync_seconds_bucket[5m]))) > 0.1
         for: 10m
         annotations:
-          summary: "One in a hundred syncs of {{ $labels.instance }} takes {{ $value | humanizeDuration }}. Its disk is slow, or it is short of CPU."
+          summary: "One in a hundred syncs of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more. Its disk is slow, or it is short of CPU."
       - alert: QuorateDiskHangs
         expr: quorate_disk_syncing_seconds > 5
         annotations:

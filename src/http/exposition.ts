@@ -12,14 +12,17 @@ export const metrics = {
   ],
   quorate_disk_syncing_seconds: [
     "gauge",
-    "How long the oldest sync in progress has taken: the disk hangs if this grows.",
+    "How long the journal's sync in progress has taken: the disk hangs if this grows.",
   ],
   quorate_keys_end_timestamp_seconds: [
     "gauge",
     "When this agent's TLS keys end. Then nobody can connect to it by its address.",
   ],
   quorate_group_info: ["gauge", "Always 1. The label `mechanism` says how the group decides."],
-  quorate_disk_full: ["gauge", "1 if the disk has no room, so that this agent decides nothing."],
+  quorate_disk_full: [
+    "gauge",
+    "1 if the disk has no room for the next part of the journal. As a leader, this agent then refuses writes.",
+  ],
   quorate_snapshot_failing: [
     "gauge",
     "1 if this agent can't take a snapshot, read its own, or store one that it needs to catch up.",
