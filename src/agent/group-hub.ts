@@ -257,6 +257,7 @@ export class GroupHub implements GroupObserver {
   restored(): void {
     this.#accessChanged();
     this.#updateProblem();
+    this.#reporter.converged?.();
     this.#polls.checkSoon();
     for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
@@ -301,6 +302,12 @@ export class GroupHub implements GroupObserver {
   diverged(index: LogIndex): void {
     this.#updateProblem();
     this.#reporter.diverged?.(index);
+    this.#tellStatus();
+  }
+
+  converged(): void {
+    this.#updateProblem();
+    this.#reporter.converged?.();
     this.#tellStatus();
   }
 

@@ -53,6 +53,13 @@ export class GroupReporter {
   /** This agent's state differs from the leader's, although both applied the same entries up to `index`. */
   diverged(index: number): void {
     this.#log.error(`${this.#group}: ${describeDivergence(this.#agent.self, index)}. ${afterDivergence}`);
+    this.#agent.memory?.noteDiverged(this.#group, index as LogIndex);
+  }
+
+  /** Its state is the leader's, or a snapshot of another member has replaced it. */
+  converged(): void {
+    if (this.#agent.memory?.forgetDiverged(this.#group) === true)
+      this.#log.info(`${this.#group}: the state of this agent no longer differs`);
   }
 
   /** Two members have decided different entries, or would. */

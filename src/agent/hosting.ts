@@ -146,8 +146,11 @@ export class Hosting {
     this.#hubs.set(group.name, hub);
     this.failedGroups.delete(group.name);
     this.#noteKinds(hub);
-    const stopped = hub.status()?.contradiction;
-    if (stopped !== undefined) reporter.stopped(stopped);
+    const { contradiction, divergedAt } = hub.status() ?? {};
+    if (contradiction !== undefined) reporter.stopped(contradiction);
+    if (divergedAt !== undefined) reporter.diverged(divergedAt);
+    // The state is built anew, so its next snapshot may be right.
+    else this.#options.memory?.forgetDiverged(group.name);
     return hub;
   }
 

@@ -169,6 +169,8 @@ export interface LogStatus {
   readonly successor: AgentId | undefined;
   /** Why this member has stopped taking part; see `Contradiction`. */
   readonly contradiction?: Contradiction | undefined;
+  /** After the same entries up to this index, its state differed from the leader's. */
+  readonly divergedAt?: LogIndex;
   /** Byzantine groups only: the last reported state of each member, this one included. Members that were never heard are missing. */
   readonly standings?: readonly ReplicaStatus[];
 }

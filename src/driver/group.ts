@@ -118,6 +118,7 @@ export class GroupRunner implements HostedGroup, Timed {
     const status = core.status();
     this.role = status.role;
     this.leader = status.leader;
+    this.#divergedAt = status.divergedAt;
     this.#leaderHeardAt = host.now.monotonic;
     this.applying = new Applying(options.state, options.observer, status.applied, status.last);
     this.applying.appliedBytes = options.appliedBytes ?? 0;
@@ -544,6 +545,10 @@ export class GroupRunner implements HostedGroup, Timed {
       case "diverged":
         this.#divergedAt = event.index;
         this.options.observer.diverged(event.index);
+        return;
+      case "converged":
+        this.#divergedAt = undefined;
+        this.options.observer.converged?.();
         return;
       case "contradicted":
         // An observer without that method must hear of it, too.

@@ -112,6 +112,8 @@ export interface GroupObserver {
   contradicted?(event: ContradictionEvent): void;
   /** An alarm: after the same entries up to `index`, this agent's state differs from the leader's. */
   diverged(index: LogIndex): void;
+  /** After `diverged`: its state is the same as the leader's again. */
+  converged?(): void;
 }
 
 export interface HostOptions<P extends LogProtocol> {
@@ -155,8 +157,6 @@ export interface HostedStatus extends LogStatus {
   readonly diskFull: boolean;
   /** Size of the snapshot at `base`; 0 if there is none. */
   readonly baseBytes: number;
-  /** After the same entries up to this index, its state differed from the leader's. */
-  readonly divergedAt?: LogIndex;
   /** Why it takes no snapshot, so that its log grows; or stores none, so that it stays behind. */
   readonly snapshotFailure?: string | undefined;
   /** The rules that the group follows, and the members that keep it from following newer ones. */

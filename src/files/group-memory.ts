@@ -1,13 +1,13 @@
 /**
  * Stores what an agent knows of its groups but their journals lack: the last entry known to be committed, which a leader
- * must not replace after a restart; the kinds of their states; unfinished repairs;
+ * must not replace after a restart; the kinds of their states; unfinished repairs; states that differ from the leader's;
  * and why a group or the whole agent has stopped, which only an operator can resolve.
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Contradiction } from "../core/boundary.ts";
 import { notDone } from "../core/errors.ts";
-import type { GroupName } from "../core/ids.ts";
+import type { GroupName, LogIndex } from "../core/ids.ts";
 import type { LogEnd } from "../log/messages.ts";
 import type { Remembered } from "../log/options.ts";
 import { readJsonFile, readOrEmpty } from "./cluster-file.ts";
@@ -17,6 +17,7 @@ import { RepairsFile } from "./repairs-file.ts";
 
 const decidedFile = "decided.json";
 const stoppedFile = "stopped.json";
+const divergedFile = "diverged.json";
 const lossFile = "lost-entries.txt";
 
 export class GroupMemory {
@@ -24,9 +25,11 @@ export class GroupMemory {
   readonly repairs: RepairsFile;
   readonly #decidedPath: string;
   readonly #stoppedPath: string;
+  readonly #divergedPath: string;
   readonly #lossPath: string;
   readonly #decided: Map<string, LogEnd>;
   readonly #stopped: Map<string, Contradiction>;
+  readonly #diverged: Map<string, LogIndex>;
 
   /** Throws `DATA_CORRUPT` if the list of stopped groups can't be read, and after `noteLoss`. */
   constructor(dataFolder: string) {
@@ -34,7 +37,9 @@ export class GroupMemory {
     this.#lossPath = join(dataFolder, lossFile);
     this.#decidedPath = join(dataFolder, decidedFile);
     this.#stoppedPath = join(dataFolder, stoppedFile);
+    this.#divergedPath = join(dataFolder, divergedFile);
     this.#decided = readOrEmpty(this.#decidedPath);
+    this.#diverged = readOrEmpty(this.#divergedPath);
     this.kinds = new KindsFile(dataFolder);
     this.repairs = new RepairsFile(dataFolder);
     const stopped = existsSync(this.#stoppedPath) ? readJsonFile(this.#stoppedPath, "list of groups") : {};
@@ -42,7 +47,11 @@ export class GroupMemory {
   }
 
   of(group: GroupName): Remembered {
-    return { decided: this.#decided.get(group), contradiction: this.#stopped.get(group) };
+    return {
+      decided: this.#decided.get(group),
+      contradiction: this.#stopped.get(group),
+      divergedAt: this.#diverged.get(group),
+    };
   }
 
   /** The last stored committed index. */
@@ -68,9 +77,24 @@ export class GroupMemory {
 
   stop(group: GroupName, contradiction: Contradiction): void {
     this.#stopped.set(group, contradiction);
-    const text = JSON.stringify(Object.fromEntries(this.#stopped), undefined, 2);
-    writeFileDurably(this.#stoppedPath, `${text}\n`, 0o644);
+    save(this.#stoppedPath, this.#stopped);
   }
+
+  /** Keeps the first index, because every snapshot from there on has the state that differs. */
+  noteDiverged(group: GroupName, index: LogIndex): void {
+    if (!this.#diverged.has(group)) save(this.#divergedPath, this.#diverged.set(group, index));
+  }
+
+  /** Returns whether its state had differed. */
+  forgetDiverged(group: GroupName): boolean {
+    if (!this.#diverged.delete(group)) return false;
+    save(this.#divergedPath, this.#diverged);
+    return true;
+  }
+}
+
+function save(path: string, byGroup: ReadonlyMap<string, unknown>): void {
+  writeFileDurably(path, `${JSON.stringify(Object.fromEntries(byGroup), undefined, 2)}\n`, 0o644);
 }
 
 /** Throws `DATA_CORRUPT` after {@link GroupMemory.noteLoss}. */
@@ -86,5 +110,5 @@ export function refuseAfterLoss(dataFolder: string): void {
 
 /** Called when an operator has chosen this agent's history as the valid one. */
 export function clearStoppedGroups(dataFolder: string): void {
-  for (const name of [stoppedFile, lossFile]) rmSync(join(dataFolder, name), { force: true });
+  for (const name of [stoppedFile, divergedFile, lossFile]) rmSync(join(dataFolder, name), { force: true });
 }

@@ -2,7 +2,7 @@
  * Detects states that differ after the same commands. Each member takes a digest of its state at every checkpoint, and
  * heartbeats carry the leader's newest one. A follower whose digest differs reports it, and answers no clients while another
  * member leads (`problemOf`). It can't tell which state is wrong, nor repair it: the state machine is not deterministic, or
- * memory is faulty.
+ * memory is faulty. So it keeps comparing: the next leader may have the same state.
  */
 import { assert, equalBytes, limits, type LogIndex } from "../core/index.ts";
 import type { Checkpoint } from "./messages.ts";
@@ -27,14 +27,27 @@ export function receiveCheckpoint(state: LogState, theirs: Checkpoint): void {
     state.awaitedCheckpoint ??= theirs;
     return;
   }
-  if (theirs.index <= state.comparedThrough) return;
+  if (theirs.index <= state.comparedThrough && state.divergedAt === undefined) return;
   const own = state.checkpoints.find(({ index }) => index === theirs.index);
-  if (own === undefined) return;
-  state.comparedThrough = theirs.index;
-  compare(state, own, theirs);
+  if (own !== undefined) compare(state, own, theirs);
+}
+
+/** A peer's snapshot replaces the state, so its digests no longer count. */
+export function forgetDigests(state: LogState): void {
+  state.checkpoints.length = 0;
+  state.divergedAt = undefined;
 }
 
 function compare(state: LogState, own: Checkpoint, theirs: Checkpoint): void {
-  if (equalBytes(own.digest, theirs.digest)) return;
-  state.out.events.push({ kind: "diverged", index: own.index });
+  const { index } = own;
+  const isFirstTime = index > state.comparedThrough;
+  if (isFirstTime) state.comparedThrough = index;
+  if (equalBytes(own.digest, theirs.digest)) {
+    if (state.divergedAt === undefined || index < state.divergedAt) return;
+    state.divergedAt = undefined;
+    state.out.events.push({ kind: "converged", index });
+  } else if (isFirstTime) {
+    state.divergedAt = index;
+    state.out.events.push({ kind: "diverged", index });
+  }
 }

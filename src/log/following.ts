@@ -135,8 +135,7 @@ export function receiveHeartbeat(state: LogState, from: AgentId, message: Heartb
 }
 
 export function answerHeartbeat(state: LogState, to: AgentId, round: number, pledge?: Micros): void {
-  // With a full disk we would only hand the leadership on again (R42).
-  const priority = state.isDiskFull ? 0 : state.priority;
+  const priority = state.effectivePriority;
   state.send(to, { kind: "heartbeatAnswer", term: state.term, round, priority, pledge });
 }
 

@@ -5,6 +5,7 @@ import {
   type AgentId,
   type Contradiction,
   type Limits,
+  type LogIndex,
   type Members,
   type Prng,
   type RangeChecksum,
@@ -36,6 +37,8 @@ export interface Remembered {
   readonly decided?: LogEnd | undefined;
   /** Why the member had stopped; it stays stopped (R99). */
   readonly contradiction?: Contradiction | undefined;
+  /** The checkpoint from which on its state has differed from the leader's (R107). */
+  readonly divergedAt?: LogIndex | undefined;
 }
 
 export interface LogOptions {

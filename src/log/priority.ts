@@ -26,7 +26,7 @@ export function transferToPreferred(state: LogState, leading: LeaderState): void
     const isThere = leading.idle.hibernatingPeers.has(peer) || isCaughtUp(state, leading, peer);
     const priority = peer.priority ?? 0;
     if (isThere && priority > leading.nextPriority) leading.nextPriority = priority;
-    if (!isThere || priority <= state.priority) peer.stableAt = undefined;
+    if (!isThere || priority <= state.effectivePriority) peer.stableAt = undefined;
     else peer.stableAt ??= stableFrom(state);
     const isSettled = peer.stableAt !== undefined && peer.stableAt <= state.now.monotonic;
     if (isSettled && (preferred === undefined || priority > (preferred.priority ?? 0))) preferred = peer;
@@ -57,7 +57,11 @@ function stableFrom(state: LogState): Micros {
 /** Whether a voter of higher priority is available. The group stays awake until that one leads. */
 export function awaitsPreferredLeader(state: LogState, leading: LeaderState): boolean {
   for (const peer of leading.peers.values()) {
-    if (state.isVoter(peer.id) && !state.absent.has(peer.id) && (peer.priority ?? 0) > state.priority)
+    if (
+      state.isVoter(peer.id) &&
+      !state.absent.has(peer.id) &&
+      (peer.priority ?? 0) > state.effectivePriority
+    )
       return true;
   }
   return false;

@@ -232,6 +232,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   status(): LogStatus {
     const { role, log, base, pending, commitIndex, delivery, members, configurations, contradiction } =
       this.#state;
+    const { divergedAt } = this.#state;
     const isLeading = role.kind === "leader";
     const peers = isLeading ? [...role.peers.values()] : [];
     return {
@@ -253,6 +254,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
       }),
       successor: isLeading ? role.transfer?.to : undefined,
       ...(contradiction !== undefined && { contradiction }),
+      ...(divergedAt !== undefined && { divergedAt }),
     };
   }
 

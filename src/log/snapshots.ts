@@ -7,6 +7,7 @@ import { assert, present, type AgentId, type Snapshot } from "../core/index.ts";
 import { stopOnEntryConflict } from "./contradiction.ts";
 import { decodeAnchor, encodeAnchor, type Anchor } from "./fields.ts";
 import { wakeUp } from "./hibernation.ts";
+import { forgetDigests } from "./checkpoints.ts";
 import { compact } from "./compaction.ts";
 import { hardStateOf, updateNeededFrom, persist } from "./records.ts";
 import type { LogState } from "./state.ts";
@@ -42,7 +43,10 @@ export function baseMayBeDurable(state: LogState): void {
   const isNew = state.durableBase < state.base.index && state.baseRecord <= state.pending.durableRecord;
   if (isNew) {
     state.durableBase = state.base.index;
-    if (state.delivery.isPaused) state.delivery.restore();
+    if (state.delivery.isPaused) {
+      state.delivery.restore();
+      forgetDigests(state);
+    }
     compact(state);
   }
   updateNeededFrom(state);

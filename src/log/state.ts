@@ -259,6 +259,8 @@ export class LogState extends MemberState<LogProtocol> {
   awaitedCheckpoint: Checkpoint | undefined;
   /** Checkpoints up to here have been compared. */
   comparedThrough = 0 as LogIndex;
+  /** The last checkpoint at which this agent's state differed from a leader's, unless it has been equal since. */
+  divergedAt: LogIndex | undefined;
   /** Memory for the leader's runs. */
   readonly slab: Slab = new Slab();
   /** The record being written contains an entry that changes the rules. */
@@ -344,6 +346,16 @@ export class LogState extends MemberState<LogProtocol> {
     this.#publicKey = options.publicKey;
     this.base = { kind: "base", ...start, members: options.members, ...afterRemoval(options.beginsAnew) };
     this.pending = new PendingRecords(0, 0 as LogIndex);
+  }
+
+  /** As a leader it would refuse writes, or answer from a state that may be wrong. */
+  get isUnfitToLead(): boolean {
+    return this.isDiskFull || this.divergedAt !== undefined;
+  }
+
+  /** The priority that counts for transfers of leadership (R42). */
+  get effectivePriority(): number {
+    return this.isUnfitToLead ? 0 : this.priority;
   }
 
   /** The newest configuration in the log, committed or not. */

@@ -16,7 +16,7 @@ const deferredBytesMax = 64 * 1024;
 /** True: the peer's next append or commit index waits, and the leader wakes when it is due. */
 export function deferAppend(state: LogState, leading: LeaderState, peer: Progress): boolean {
   // A peer of another priority may be the preferred successor, which needs the whole log to win.
-  if (!peer.isSpare || peer.priority !== state.priority) return false;
+  if (!peer.isSpare || peer.priority !== state.effectivePriority) return false;
   const now = state.now.monotonic;
   const dueAt = peer.sentAllAt + state.deferralMax;
   if (now < peer.eagerUntil || now >= dueAt) return false;

@@ -4,11 +4,11 @@
  */
 import { describe, expect, it } from "vitest";
 import type { LogIndex } from "../../core/index.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { leads, TestCluster } from "./test-cluster.ts";
 
 /** Three agents with a leader, and a checkpoint at every fourth entry. The leader's first entry has index 1. */
-function group(): TestCluster {
-  return new TestCluster({ limits: { checkpointEntriesMax: 4 } }).start();
+function group(seed = 1): TestCluster {
+  return new TestCluster({ seed, limits: { checkpointEntriesMax: 4 } }).start();
 }
 
 function decide(cluster: TestCluster, count: number): void {
@@ -98,5 +98,67 @@ describe("checkpoints", () => {
       checkpoint: { index: 8 as LogIndex, digest: Uint8Array.of(1, 2, 3) },
     });
     expect(follower.eventsOf("diverged")).toEqual([]);
+  });
+});
+
+describe("a member whose state differs", () => {
+  /** The state of that agent is wrong, and the members have compared theirs at index 8. */
+  function withWrongState(number: number, seed?: number): TestCluster {
+    const cluster = group(seed);
+    cluster.agent(number).wrongState = true;
+    decide(cluster, 8);
+    cluster.run(200);
+    return cluster;
+  }
+
+  const reports = ({ agents }: TestCluster): unknown[] => agents.map(({ core }) => core.status().divergedAt);
+
+  it("R42: campaigns after the others", () => {
+    for (let seed = 1; seed <= 20; seed++) {
+      const cluster = withWrongState(3, seed);
+      cluster.crash(cluster.agent(1));
+      cluster.run(700);
+      expect(cluster.leader?.id, `seed ${seed}`).toBe("a2");
+    }
+  });
+
+  it("R42: gives up a leadership that it got, and then reports it still", () => {
+    const cluster = withWrongState(3);
+    cluster.transfer(cluster.agent(1), 3);
+    cluster.run(100);
+    expect(leads(cluster.agent(3))).toBe(true);
+    cluster.run(20_000);
+    expect(leads(cluster.agent(3))).toBe(false);
+    expect(reports(cluster)).toEqual([undefined, undefined, 8]);
+  });
+
+  it("R107: is the only one to report it in the end, if it led at first", () => {
+    const cluster = withWrongState(1);
+    expect(reports(cluster)).toEqual([undefined, 8, 8]);
+    cluster.transfer(cluster.agent(1), 2);
+    cluster.run(4000);
+    expect(reports(cluster)).toEqual([8, undefined, undefined]);
+    expect(cluster.agent(2).eventsOf("converged")).toEqual([{ kind: "converged", index: 8 }]);
+  });
+
+  it("R107: reports it after a restart only if its snapshot has that state", () => {
+    const cluster = withWrongState(3);
+    const odd = cluster.agent(3);
+    const restart = (): void => {
+      odd.wrongState = false;
+      cluster.crash(odd);
+      cluster.restart(odd, undefined, { divergedAt: 8 as LogIndex });
+    };
+    restart();
+    expect(reports(cluster)).toEqual([undefined, undefined, undefined]);
+    cluster.run(200);
+    cluster.snapshots.take(odd);
+    cluster.settle();
+    restart();
+    cluster.run(200);
+    expect(reports(cluster)).toEqual([undefined, undefined, 8]);
+    decide(cluster, 4);
+    beat(cluster);
+    expect(reports(cluster)).toEqual([undefined, undefined, undefined]);
   });
 });

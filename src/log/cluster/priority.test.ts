@@ -117,6 +117,20 @@ describe("when a preferred voter returns", () => {
     expect(leads(cluster.agent(3))).toBe(true);
   });
 
+  test("R42: with a full disk it campaigns last, and gives up a leadership that it gets", () => {
+    const cluster = started([50, 50, 100]);
+    cluster.agent(3).core.noteDisk("full");
+    cluster.run(200);
+    cluster.crash(cluster.agent(1));
+    cluster.run(700);
+    expect(cluster.leader?.id).toBe("a2");
+    cluster.transfer(cluster.agent(2), 3);
+    cluster.run(100);
+    expect(cluster.leader?.id).toBe("a3");
+    cluster.run(settledMs + 200);
+    expect(cluster.leader?.id).toBe("a2");
+  });
+
   test("R42: it gets the leadership even if the leader's heartbeats are sometimes late", () => {
     const cluster = started([50, 50, 100]);
     for (let passed = 0; passed < settledMs; passed += 500) {

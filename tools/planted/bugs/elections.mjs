@@ -466,9 +466,9 @@ export const electionBugs = [
   {
     pitfall: 28,
     bug: "a preferred voter gets the leadership although its disk is full",
-    file: "src/log/following.ts",
-    text: "state.isDiskFull ? 0 : state.priority",
-    becomes: "state.priority",
+    file: "src/log/state.ts",
+    text: "this.isUnfitToLead ? 0 : this.priority",
+    becomes: "this.priority",
     test: "src/log/cluster/priority.test.ts",
     title: "R42: it does not get the leadership while its disk is full",
     unseen: "the checks ask for progress only once the disks have room again",

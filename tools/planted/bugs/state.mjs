@@ -103,10 +103,20 @@ export const stateBugs = [
   },
   {
     pitfall: 18,
+    bug: "a restart forgets that its snapshot has a state that differs",
+    file: "src/log/contradiction.ts",
+    text: "isInBase && !state.isSoleVoter",
+    becomes: "false",
+    unseen: "an alarm about other bugs",
+    test: "src/log/cluster/checkpoints.test.ts",
+    title: "R107: reports it after a restart only if its snapshot has that state",
+  },
+  {
+    pitfall: 18,
     bug: "digests are not compared",
     file: "src/log/checkpoints.ts",
-    text: "if (equalBytes(own.digest, theirs.digest)) return;",
-    becomes: "return;",
+    text: "equalBytes(own.digest, theirs.digest)",
+    becomes: "true",
     unseen: "an alarm about other bugs",
     test: "src/log/cluster/checkpoints.test.ts",
     title:
