@@ -13,7 +13,14 @@ import { limits } from "../../core/limits.ts";
 import { type FileDecision, readDecisions } from "../input/decisions.ts";
 import { type ExitCode, exitCodes, refusal } from "../failure.ts";
 import { untilInterrupted } from "../interrupts.ts";
-import { firstPortOption, newCommand, upFolderOption, withCommands, withMechanism } from "../options.ts";
+import {
+  fileName,
+  firstPortOption,
+  newCommand,
+  upFolderOption,
+  withCommands,
+  withMechanism,
+} from "../options.ts";
 import { packageRoot } from "../package-root.ts";
 import { dataHint, upFolder } from "../places.ts";
 import { counted } from "../../platform/numbers.ts";
@@ -77,7 +84,11 @@ function byzantineCommand(context: CommandContext): Command {
     "one of four agents lies and is found out, while the others go on (pbft)",
     ["quorate tour byzantine", "quorate tour byzantine --data /tmp/liars --json"],
   )
-    .option("--data <folder>", "new folder for their data, which is kept (default: a temporary one)")
+    .option(
+      "--data <folder>",
+      "new folder for their data, which is kept (default: a temporary one)",
+      fileName,
+    )
     .option(...fileOption);
   return context.act(command, async ({ data, file }: TourOptions) => {
     if (data !== undefined && existsSync(data)) {
