@@ -202,7 +202,7 @@ export const workTools: readonly Tool[] = [
         return `Task ${id} is given back. It gets another attempt if it has one left.`;
       return isDone === true
         ? `Task ${id} is done.`
-        : `Too late: task ${id} was handed out again. Tell the user what you did.`;
+        : `Too late: task ${id} had expired, so another agent may take it. Tell the user what you did.`;
     },
   }),
   tool({
