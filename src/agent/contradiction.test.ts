@@ -1,6 +1,7 @@
+import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { FakeGroup } from "../../test/support/fake-group.ts";
-import { until } from "../../test/support/runtime.ts";
+import { Notes, until } from "../../test/support/runtime.ts";
 import { encodeCommand } from "../core/entry.ts";
 import type { QuorateError } from "../core/errors.ts";
 import type { AgentId, GroupName, LogIndex, Term } from "../core/ids.ts";
@@ -8,6 +9,8 @@ import { systemClock } from "../platform/clock.ts";
 import { describeContradiction } from "../net/contradiction.ts";
 import type { GatewayListener } from "../net/gateway.ts";
 import { GroupHub } from "./group-hub.ts";
+import { GroupReporter } from "./group-reporter.ts";
+import type { HostingOptions } from "./hosting-options.ts";
 import { LocalGateway } from "./local-gateway.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 
@@ -77,6 +80,14 @@ test("a member whose state diverged answers nobody, until it leads or restores t
   expect(hub.problem?.code).toBe("DIVERGED");
   group.restore(9);
   expect(hub.problem).toBeUndefined();
+});
+
+test("a member that can't store that its state differs goes on, with a warning", () => {
+  const logger = new Notes();
+  const memory = { noteDiverged: () => assert.fail("no space left") };
+  const options = { self: "a", logger, memory } as unknown as HostingOptions;
+  new GroupReporter("main" as GroupName, options).diverged(8, Uint8Array.of(1));
+  expect(logger.lines.at(-1)).toMatch(/a restart will not know .* no space left/);
 });
 
 test("a contradiction names both entries by term, and by time if it is known", () => {

@@ -301,7 +301,7 @@ export class GroupHub implements GroupObserver {
 
   diverged(index: LogIndex): void {
     this.#updateProblem();
-    this.#reporter.diverged?.(index);
+    this.#reporter.diverged?.(index, this.#hosted?.status().divergedDigest);
     this.#tellStatus();
   }
 

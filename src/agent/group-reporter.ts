@@ -1,9 +1,11 @@
 /** Writes one group's events to the agent's log, and passes on those that the agent must store. */
+import { thrownMessage } from "../core/arguments.ts";
 import type { Contradiction } from "../core/boundary.ts";
 import type { QuorateError } from "../core/errors.ts";
 import type { AgentId, GroupName, LogIndex } from "../core/ids.ts";
 import { allMembers, type Members } from "../core/members.ts";
 import type { ContradictionEvent, SnapshotNews } from "../driver/hosted.ts";
+import type { Checkpoint } from "../log/messages.ts";
 import {
   afterContradiction,
   afterDivergence,
@@ -51,15 +53,27 @@ export class GroupReporter {
   }
 
   /** This agent's state differs from the leader's, although both applied the same entries up to `index`. */
-  diverged(index: number): void {
+  diverged(index: number, digest?: Uint8Array): void {
     this.#log.error(`${this.#group}: ${describeDivergence(this.#agent.self, index)}. ${afterDivergence}`);
-    this.#agent.memory?.noteDiverged(this.#group, index as LogIndex);
+    if (digest !== undefined) this.#remember({ index: index as LogIndex, digest });
   }
 
-  /** Its state is the leader's, or a snapshot of another member has replaced it. */
+  /** Its state is the leader's, or was replaced. */
   converged(): void {
-    if (this.#agent.memory?.forgetDiverged(this.#group) === true)
-      this.#log.info(`${this.#group}: the state of this agent no longer differs`);
+    if (this.#agent.memory?.of(this.#group).diverged === undefined) return;
+    this.#log.info(`${this.#group}: the state of this agent no longer differs`);
+    this.#remember(undefined);
+  }
+
+  /** If this fails, the member still votes: the group may need it. */
+  #remember(diverged: Checkpoint | undefined): void {
+    try {
+      this.#agent.memory?.noteDiverged(this.#group, diverged);
+    } catch (error) {
+      this.#log.warn(
+        `${this.#group}: a restart will not know whether the state differs: ${thrownMessage(error)}`,
+      );
+    }
   }
 
   /** Two members have decided different entries, or would. */

@@ -149,8 +149,6 @@ export class Hosting {
     const { contradiction, divergedAt } = hub.status() ?? {};
     if (contradiction !== undefined) reporter.stopped(contradiction);
     if (divergedAt !== undefined) reporter.diverged(divergedAt);
-    // The state is built anew, so its next snapshot may be right.
-    else this.#options.memory?.forgetDiverged(group.name);
     return hub;
   }
 
@@ -273,6 +271,7 @@ export class Hosting {
       if (hub.isClosed) return;
       this.#log.warn(`${group.name}: this agent is out of the group, and rejoins with an empty log`);
       this.#bringUp({ ...group, members: unknownMembers }, hub, removedAt);
+      hub.converged();
     });
     if (begun !== true) return false;
     this.#log.error(

@@ -171,6 +171,8 @@ export interface LogStatus {
   readonly contradiction?: Contradiction | undefined;
   /** After the same entries up to this index, its state differed from the leader's. */
   readonly divergedAt?: LogIndex;
+  /** Of its state there, for the host to remember. Absent in Byzantine groups. */
+  readonly divergedDigest?: Uint8Array;
   /** Byzantine groups only: the last reported state of each member, this one included. Members that were never heard are missing. */
   readonly standings?: readonly ReplicaStatus[];
 }

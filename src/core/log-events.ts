@@ -37,8 +37,8 @@ export type LogEvent =
   | { readonly kind: "readRefused"; readonly ticket: Ticket; readonly refusal: Refusal }
   /** After the same entries up to `index`, this agent's state differs from the leader's. */
   | { readonly kind: "diverged"; readonly index: LogIndex }
-  /** After `diverged`: at `index` it is the same as the leader's. */
-  | { readonly kind: "converged"; readonly index: LogIndex }
+  /** After `diverged`, also from before a restart: it no longer differs. */
+  | { readonly kind: "converged" }
   /** Replace the state by this snapshot. Runs that are not applied yet are void; see `LogCore.snapshotArrived`. */
   | { readonly kind: "restore"; readonly snapshot: Snapshot }
   /** An entry with new rules is about to be written. Older programs can't read the log from here on. */

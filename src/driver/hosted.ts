@@ -112,7 +112,7 @@ export interface GroupObserver {
   contradicted?(event: ContradictionEvent): void;
   /** An alarm: after the same entries up to `index`, this agent's state differs from the leader's. */
   diverged(index: LogIndex): void;
-  /** After `diverged`: its state is the same as the leader's again. */
+  /** After `diverged`: its state no longer differs. */
   converged?(): void;
 }
 

@@ -6,9 +6,10 @@
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Contradiction } from "../core/boundary.ts";
+import { fromHex, toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
 import type { GroupName, LogIndex } from "../core/ids.ts";
-import type { LogEnd } from "../log/messages.ts";
+import type { Checkpoint, LogEnd } from "../log/messages.ts";
 import type { Remembered } from "../log/options.ts";
 import { readJsonFile, readOrEmpty } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
@@ -29,7 +30,7 @@ export class GroupMemory {
   readonly #lossPath: string;
   readonly #decided: Map<string, LogEnd>;
   readonly #stopped: Map<string, Contradiction>;
-  readonly #diverged: Map<string, LogIndex>;
+  readonly #diverged: Map<string, { readonly index: LogIndex; readonly digest: string }>;
 
   /** Throws `DATA_CORRUPT` if the list of stopped groups can't be read, and after `noteLoss`. */
   constructor(dataFolder: string) {
@@ -47,10 +48,11 @@ export class GroupMemory {
   }
 
   of(group: GroupName): Remembered {
+    const own = this.#diverged.get(group);
     return {
       decided: this.#decided.get(group),
       contradiction: this.#stopped.get(group),
-      divergedAt: this.#diverged.get(group),
+      diverged: own && { index: own.index, digest: fromHex(own.digest) },
     };
   }
 
@@ -80,16 +82,11 @@ export class GroupMemory {
     save(this.#stoppedPath, this.#stopped);
   }
 
-  /** Keeps the first index, because every snapshot from there on has the state that differs. */
-  noteDiverged(group: GroupName, index: LogIndex): void {
-    if (!this.#diverged.has(group)) save(this.#divergedPath, this.#diverged.set(group, index));
-  }
-
-  /** Returns whether its state had differed. */
-  forgetDiverged(group: GroupName): boolean {
-    if (!this.#diverged.delete(group)) return false;
+  /** Undefined: its state no longer differs. */
+  noteDiverged(group: GroupName, own: Checkpoint | undefined): void {
+    if (own === undefined) this.#diverged.delete(group);
+    else this.#diverged.set(group, { index: own.index, digest: toHex(own.digest) });
     save(this.#divergedPath, this.#diverged);
-    return true;
   }
 }
 

@@ -18,6 +18,11 @@ export function noteApplied(state: LogState, index: LogIndex, digest: Uint8Array
   const own: Checkpoint = { index, digest };
   checkpoints.push(own);
   if (checkpoints.length > limits.checkpointsKeptMax) checkpoints.shift();
+  const before = state.divergedBefore;
+  if (before?.index === index) {
+    if (equalBytes(before.digest, digest)) diverge(state, own);
+    else converge(state);
+  }
   if (awaited?.index === index) compare(state, own, awaited);
 }
 
@@ -27,27 +32,43 @@ export function receiveCheckpoint(state: LogState, theirs: Checkpoint): void {
     state.awaitedCheckpoint ??= theirs;
     return;
   }
-  if (theirs.index <= state.comparedThrough && state.divergedAt === undefined) return;
+  if (theirs.index <= state.comparedThrough && state.diverged === undefined) return;
   const own = state.checkpoints.find(({ index }) => index === theirs.index);
   if (own !== undefined) compare(state, own, theirs);
 }
 
-/** A peer's snapshot replaces the state, so its digests no longer count. */
-export function forgetDigests(state: LogState): void {
-  state.checkpoints.length = 0;
-  state.divergedAt = undefined;
+function compare(state: LogState, own: Checkpoint, theirs: Checkpoint): void {
+  const isFirstTime = own.index > state.comparedThrough;
+  if (isFirstTime) state.comparedThrough = own.index;
+  if (!equalBytes(own.digest, theirs.digest)) {
+    if (isFirstTime) diverge(state, own);
+  } else if (state.diverged !== undefined && own.index >= state.diverged.index) converge(state);
 }
 
-function compare(state: LogState, own: Checkpoint, theirs: Checkpoint): void {
-  const { index } = own;
-  const isFirstTime = index > state.comparedThrough;
-  if (isFirstTime) state.comparedThrough = index;
-  if (equalBytes(own.digest, theirs.digest)) {
-    if (state.divergedAt === undefined || index < state.divergedAt) return;
-    state.divergedAt = undefined;
-    state.out.events.push({ kind: "converged", index });
-  } else if (isFirstTime) {
-    state.divergedAt = index;
-    state.out.events.push({ kind: "diverged", index });
+function diverge(state: LogState, own: Checkpoint): void {
+  state.diverged = own;
+  state.divergedBefore = undefined;
+  state.out.events.push({ kind: "diverged", index: own.index });
+}
+
+/** Ends the report of a state that differs, if there is one. */
+export function converge(state: LogState): void {
+  if ((state.diverged ?? state.divergedBefore) === undefined) return;
+  state.diverged = state.divergedBefore = undefined;
+  state.out.events.push({ kind: "converged" });
+}
+
+/** At a restart. A snapshot from that checkpoint on has the state that differed. With an earlier one, the replay will tell. */
+export function recallDivergence(state: LogState, own: Checkpoint): void {
+  if (own.index > state.base.index || state.isSoleVoter) state.divergedBefore = own;
+  else {
+    state.diverged = own;
+    state.checkpoints.push(own);
   }
+}
+
+/** A peer's snapshot replaces the state, so our digests no longer count. */
+export function forgetDigests(state: LogState): void {
+  state.checkpoints.length = 0;
+  state.diverged = state.divergedBefore = undefined;
 }

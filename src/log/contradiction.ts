@@ -25,14 +25,8 @@ import type { LogState } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
 
 /** Restores what the host remembers, before the first wake. An old copy of the journal may not have the committed entry. */
-export function applyRemembered(
-  state: LogState,
-  { decided, contradiction, divergedAt }: Remembered = {},
-): void {
+export function applyRemembered(state: LogState, { decided, contradiction }: Remembered = {}): void {
   state.contradiction = contradiction;
-  // From an earlier snapshot, the state is built and compared anew. A later one has the state that differed.
-  const isInBase = divergedAt !== undefined && divergedAt <= state.base.index;
-  if (isInBase && !state.isSoleVoter) state.divergedAt = divergedAt;
   const known = contradiction?.decided ?? decided;
   if (known !== undefined && state.log.termAt(known.index) === known.term) state.commitThrough(known.index);
 }

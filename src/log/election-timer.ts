@@ -54,8 +54,7 @@ export function shareOfSlack({ now, electionTimeout, electionTimeoutMax }: LogSt
 
 /** Extra time for a voter of higher priority to campaign first: at most one longest timeout, halved with every attempt. */
 function headStart(state: LogState): number {
-  const comesLast = state.isUnfitToLead && state.nextPriority > 0;
-  const distance = comesLast ? limits.priorityMax : state.nextPriority - state.priority;
+  const distance = state.isUnfitToLead ? limits.priorityMax : state.nextPriority - state.priority;
   if (distance <= 0) return 0;
   return Math.floor((state.electionTimeoutMax * distance) / limits.priorityMax / 2 ** state.attempts);
 }

@@ -1,6 +1,7 @@
 /** Becoming leader, sending heartbeats, and stepping down without a quorum. */
 import { assert, emptyBytes, type AgentId, type LogIndex, type Micros } from "../core/index.ts";
 import { beat, noteStaysAwake, newIdleState } from "./hibernation.ts";
+import { converge } from "./checkpoints.ts";
 import { compact } from "./compaction.ts";
 import { notePledge } from "./lease.ts";
 import { dropRemovedPeers, markLogEnd, initialPeers } from "./membership.ts";
@@ -44,6 +45,7 @@ export function heartbeatDue(state: LogState, leading: LeaderState): void {
   }
   leading.heartbeatAt = nextOnGrid(leading.heartbeatAt, state.heartbeatInterval, state.now.monotonic);
   state.deadline = leading.heartbeatAt;
+  if (state.isSoleVoter) converge(state);
   markLogEnd(state, leading);
   dropRemovedPeers(state, leading);
   compact(state);

@@ -5,12 +5,11 @@ import {
   type AgentId,
   type Contradiction,
   type Limits,
-  type LogIndex,
   type Members,
   type Prng,
   type RangeChecksum,
 } from "../core/index.ts";
-import type { LogEnd } from "./messages.ts";
+import type { Checkpoint, LogEnd } from "./messages.ts";
 
 export const logMechanisms = ["raft", "paxos"] as const;
 export type LogMechanism = (typeof logMechanisms)[number];
@@ -37,8 +36,8 @@ export interface Remembered {
   readonly decided?: LogEnd | undefined;
   /** Why the member had stopped; it stays stopped (R99). */
   readonly contradiction?: Contradiction | undefined;
-  /** The checkpoint from which on its state has differed from the leader's (R107). */
-  readonly divergedAt?: LogIndex | undefined;
+  /** Its last checkpoint that differed from the leader's (R107). */
+  readonly diverged?: Checkpoint | undefined;
 }
 
 export interface LogOptions {

@@ -105,7 +105,8 @@ export function askOtherVoters(state: LogState, leading: LeaderState, gone: Agen
 
 /** Sends a heartbeat of the current round. */
 export function sendHeartbeat(state: LogState, leading: LeaderState, peer: Progress): void {
-  const checkpoint = state.checkpoints.at(-1);
+  // Later digests of a state that may be wrong would make all followers look unfit to lead (R107).
+  const checkpoint = state.diverged ?? state.checkpoints.at(-1);
   const retainedAfter = neededAfter(leading);
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
   if (peer.commitSent < commit) peer.commitSent = commit;

@@ -25,7 +25,7 @@ import {
   type Term,
   type Ticket,
 } from "../core/index.ts";
-import { noteApplied } from "./checkpoints.ts";
+import { noteApplied, recallDivergence } from "./checkpoints.ts";
 import { stopOnContradiction, sendObjection, applyRemembered } from "./contradiction.ts";
 import {
   campaign,
@@ -157,6 +157,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     };
     recover(this.#state, recovered);
     applyRemembered(this.#state, options.remembers);
+    if (options.remembers?.diverged !== undefined) recallDivergence(this.#state, options.remembers.diverged);
     if (options.applied !== undefined) startAfter(this.#state, options.applied);
     this.#state.reported = { role: this.role, term: this.term, leader: undefined };
     this.#reportedMembers = this.#state.members;
@@ -232,7 +233,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   status(): LogStatus {
     const { role, log, base, pending, commitIndex, delivery, members, configurations, contradiction } =
       this.#state;
-    const { divergedAt } = this.#state;
+    const { diverged } = this.#state;
     const isLeading = role.kind === "leader";
     const peers = isLeading ? [...role.peers.values()] : [];
     return {
@@ -254,7 +255,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
       }),
       successor: isLeading ? role.transfer?.to : undefined,
       ...(contradiction !== undefined && { contradiction }),
-      ...(divergedAt !== undefined && { divergedAt }),
+      ...(diverged !== undefined && { divergedAt: diverged.index, divergedDigest: diverged.digest }),
     };
   }
 

@@ -259,8 +259,10 @@ export class LogState extends MemberState<LogProtocol> {
   awaitedCheckpoint: Checkpoint | undefined;
   /** Checkpoints up to here have been compared. */
   comparedThrough = 0 as LogIndex;
-  /** The last checkpoint at which this agent's state differed from a leader's, unless it has been equal since. */
-  divergedAt: LogIndex | undefined;
+  /** This agent's last checkpoint that differed from a leader's, unless one has been equal since. */
+  diverged: Checkpoint | undefined;
+  /** The same from before a restart, until the replay has reached it. */
+  divergedBefore: Checkpoint | undefined;
   /** Memory for the leader's runs. */
   readonly slab: Slab = new Slab();
   /** The record being written contains an entry that changes the rules. */
@@ -350,7 +352,7 @@ export class LogState extends MemberState<LogProtocol> {
 
   /** As a leader it would refuse writes, or answer from a state that may be wrong. */
   get isUnfitToLead(): boolean {
-    return this.isDiskFull || this.divergedAt !== undefined;
+    return this.isDiskFull || this.diverged !== undefined;
   }
 
   /** The priority that counts for transfers of leadership (R42). */

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from "vitest";
 import type { LogIndex } from "../../core/index.ts";
-import { leads, TestCluster } from "./test-cluster.ts";
+import { leads, type TestAgent, TestCluster } from "./test-cluster.ts";
 
 /** Three agents with a leader, and a checkpoint at every fourth entry. The leader's first entry has index 1. */
 function group(seed = 1): TestCluster {
@@ -127,9 +127,10 @@ describe("a member whose state differs", () => {
     cluster.transfer(cluster.agent(1), 3);
     cluster.run(100);
     expect(leads(cluster.agent(3))).toBe(true);
+    cluster.propose(cluster.agent(3), "to", "the", "next", "checkpoint");
     cluster.run(20_000);
     expect(leads(cluster.agent(3))).toBe(false);
-    expect(reports(cluster)).toEqual([undefined, undefined, 8]);
+    expect(reports(cluster)).toEqual([undefined, undefined, 12]);
   });
 
   it("R107: is the only one to report it in the end, if it led at first", () => {
@@ -138,27 +139,64 @@ describe("a member whose state differs", () => {
     cluster.transfer(cluster.agent(1), 2);
     cluster.run(4000);
     expect(reports(cluster)).toEqual([8, undefined, undefined]);
-    expect(cluster.agent(2).eventsOf("converged")).toEqual([{ kind: "converged", index: 8 }]);
+    expect(cluster.agent(2).eventsOf("converged")).toEqual([{ kind: "converged" }]);
   });
 
-  it("R107: reports it after a restart only if its snapshot has that state", () => {
-    const cluster = withWrongState(3);
-    const odd = cluster.agent(3);
-    const restart = (): void => {
-      odd.wrongState = false;
-      cluster.crash(odd);
-      cluster.restart(odd, undefined, { divergedAt: 8 as LogIndex });
-    };
-    restart();
-    expect(reports(cluster)).toEqual([undefined, undefined, undefined]);
-    cluster.run(200);
-    cluster.snapshots.take(odd);
+  function restart(cluster: TestCluster, agent: TestAgent): void {
+    const { divergedAt, divergedDigest } = agent.core.status();
+    cluster.crash(agent);
+    cluster.restart(agent, undefined, { diverged: { index: divergedAt!, digest: divergedDigest! } });
+    cluster.run(700);
+  }
+
+  function restartFromSnapshot(cluster: TestCluster, agent: TestAgent): void {
+    cluster.snapshots.take(agent);
     cluster.settle();
-    restart();
-    cluster.run(200);
+    restart(cluster, agent);
+  }
+
+  it("R107: reports it after a restart from a later snapshot, until a checkpoint is equal", () => {
+    const cluster = withWrongState(3);
+    cluster.agent(3).wrongState = false;
+    restartFromSnapshot(cluster, cluster.agent(3));
     expect(reports(cluster)).toEqual([undefined, undefined, 8]);
     decide(cluster, 4);
     beat(cluster);
     expect(reports(cluster)).toEqual([undefined, undefined, undefined]);
+  });
+
+  it.each([
+    ["the same", true, 8],
+    ["another", false, undefined],
+  ])("R107: notices by itself that a replay gives %s state", (_, isWrong, report) => {
+    const cluster = withWrongState(3);
+    cluster.agent(3).wrongState = isWrong;
+    // The next leader has no digest to compare with.
+    for (const agent of [cluster.agent(1), cluster.agent(2)]) {
+      cluster.snapshots.take(agent);
+      cluster.settle();
+      cluster.crash(agent);
+      cluster.restart(agent);
+    }
+    restart(cluster, cluster.agent(3));
+    expect(cluster.agent(3).applied).toBeGreaterThan(8);
+    expect(reports(cluster)).toEqual([undefined, undefined, report]);
+  });
+
+  it("R107: is found out by members that it accused, also after their restarts", () => {
+    const cluster = withWrongState(1);
+    for (const number of [2, 3]) restartFromSnapshot(cluster, cluster.agent(number));
+    cluster.transfer(cluster.agent(1), 2);
+    cluster.run(4000);
+    expect(reports(cluster)).toEqual([8, undefined, undefined]);
+  });
+
+  it("R107: reports nothing once it is the only voter", () => {
+    const cluster = withWrongState(1);
+    cluster.transfer(cluster.agent(1), 2);
+    cluster.run(100);
+    cluster.change(cluster.agent(2), "-a1 -a3");
+    cluster.run(500);
+    expect(cluster.agent(2).core.status().divergedAt).toBeUndefined();
   });
 });

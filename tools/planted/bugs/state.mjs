@@ -104,12 +104,12 @@ export const stateBugs = [
   {
     pitfall: 18,
     bug: "a restart forgets that its snapshot has a state that differs",
-    file: "src/log/contradiction.ts",
-    text: "isInBase && !state.isSoleVoter",
-    becomes: "false",
+    file: "src/log/checkpoints.ts",
+    text: "own.index > state.base.index || state.isSoleVoter",
+    becomes: "true",
     unseen: "an alarm about other bugs",
     test: "src/log/cluster/checkpoints.test.ts",
-    title: "R107: reports it after a restart only if its snapshot has that state",
+    title: "R107: reports it after a restart from a later snapshot, until a checkpoint is equal",
   },
   {
     pitfall: 18,
