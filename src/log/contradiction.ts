@@ -19,16 +19,21 @@ import {
   type LogIndex,
   type Run,
 } from "../core/index.ts";
+import { recallDivergence } from "./checkpoints.ts";
 import type { Append } from "./messages.ts";
 import type { Remembered } from "./options.ts";
 import type { LogState } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
 
 /** Restores what the host remembers, before the first wake. An old copy of the journal may not have the committed entry. */
-export function applyRemembered(state: LogState, { decided, contradiction }: Remembered = {}): void {
+export function applyRemembered(
+  state: LogState,
+  { decided, contradiction, diverged }: Remembered = {},
+): void {
   state.contradiction = contradiction;
   const known = contradiction?.decided ?? decided;
   if (known !== undefined && state.log.termAt(known.index) === known.term) state.commitThrough(known.index);
+  if (diverged !== undefined) recallDivergence(state, diverged);
 }
 
 /** Stops this member for good; it only keeps its data. */

@@ -25,7 +25,7 @@ import {
   type Term,
   type Ticket,
 } from "../core/index.ts";
-import { noteApplied, recallDivergence } from "./checkpoints.ts";
+import { noteApplied } from "./checkpoints.ts";
 import { stopOnContradiction, sendObjection, applyRemembered } from "./contradiction.ts";
 import {
   campaign,
@@ -157,7 +157,6 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     };
     recover(this.#state, recovered);
     applyRemembered(this.#state, options.remembers);
-    if (options.remembers?.diverged !== undefined) recallDivergence(this.#state, options.remembers.diverged);
     if (options.applied !== undefined) startAfter(this.#state, options.applied);
     this.#state.reported = { role: this.role, term: this.term, leader: undefined };
     this.#reportedMembers = this.#state.members;
