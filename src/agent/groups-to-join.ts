@@ -4,16 +4,14 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { corrupt, readJsonFile } from "../files/cluster-file.ts";
+import { corrupt, readJsonFile, writeJsonFile } from "../files/cluster-file.ts";
 import { clusterIdText } from "../files/cluster-id.ts";
-import { writeFileDurably } from "../files/durable-file.ts";
 
 const fileName = "joins.json";
 
 /** Only for a new data folder. */
 export function writeGroupsToJoin(dataFolder: string, cluster: Uint8Array, groups: readonly string[]): void {
-  const text = JSON.stringify({ cluster: clusterIdText(cluster), groups }, undefined, 2);
-  writeFileDurably(join(dataFolder, fileName), `${text}\n`, 0o644);
+  writeJsonFile(join(dataFolder, fileName), { cluster: clusterIdText(cluster), groups });
 }
 
 /** None if the agent has left that cluster, by a recovery. Throws `DATA_CORRUPT`. */

@@ -87,8 +87,7 @@ export function publicKeyFrom(text: string): Uint8Array {
 export function writeClusterFile(path: string, file: ClusterFile): void {
   const { cluster, agents, joining = false, ...choice } = file;
   const format = joining ? formats.joining : formats.founding;
-  const text = JSON.stringify({ format, cluster: clusterIdText(cluster), agents, ...choice }, undefined, 2);
-  writeFileDurably(path, `${text}\n`, 0o644);
+  writeJsonFile(path, { format, cluster: clusterIdText(cluster), agents, ...choice });
 }
 
 /** Throws `DATA_MISSING`, `DATA_VERSION`, `DATA_CORRUPT`. */
@@ -121,6 +120,11 @@ function choiceIn(value: Record<string, unknown>, count: number): GroupChoice {
     ...(known !== undefined && { mechanism: known }),
     ...checkQuorums(known ?? "raft", count, { replicationQuorum, electionQuorum }),
   };
+}
+
+/** Durably, and indented for people. Not for secrets: all users may read the file. */
+export function writeJsonFile(path: string, value: object): void {
+  writeFileDurably(path, `${JSON.stringify(value, undefined, 2)}\n`, 0o644);
 }
 
 /** Reads the object in a JSON file. Throws `DATA_MISSING` and `DATA_CORRUPT`. */

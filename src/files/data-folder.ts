@@ -10,7 +10,14 @@ import { agentId, type AgentId } from "../core/ids.ts";
 import { beginJournal, hasSegment, journalMissing } from "../journal/begin.ts";
 import { allowed, isPresent, unusable } from "./access.ts";
 import { checksum } from "../platform/checksum.ts";
-import { checkFormat, corrupt, publicKeyFrom, publicKeyText, readJsonFile } from "./cluster-file.ts";
+import {
+  checkFormat,
+  corrupt,
+  publicKeyFrom,
+  publicKeyText,
+  readJsonFile,
+  writeJsonFile,
+} from "./cluster-file.ts";
 import { clusterIdFrom, clusterIdText, firstRulesOf, newClusterId } from "./cluster-id.ts";
 import { rawPublicKey, type Signer, signerOf } from "../platform/cryptography.ts";
 import { rejectCopyInUse } from "./copied-folder.ts";
@@ -97,7 +104,7 @@ function writeIdentity(path: string, identity: Identity): void {
     journal: Buffer.from(identity.journal).toString("hex"),
     publicKey: publicKeyText(identity.publicKey),
   };
-  writeFileDurably(join(path, files.identity), `${JSON.stringify(value, undefined, 2)}\n`, 0o644);
+  writeJsonFile(join(path, files.identity), value);
 }
 
 /** Reads the folder's identity without a lock. Throws `DATA_MISSING`, `DATA_VERSION`, `DATA_CORRUPT`. */

@@ -11,7 +11,7 @@ import { notDone } from "../core/errors.ts";
 import type { GroupName, LogIndex } from "../core/ids.ts";
 import type { Checkpoint, LogEnd } from "../log/messages.ts";
 import type { Remembered } from "../log/options.ts";
-import { readJsonFile, readOrEmpty } from "./cluster-file.ts";
+import { readJsonFile, readOrEmpty, writeJsonFile } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
 import { KindsFile } from "./kinds-file.ts";
 import { RepairsFile } from "./repairs-file.ts";
@@ -79,19 +79,15 @@ export class GroupMemory {
 
   stop(group: GroupName, contradiction: Contradiction): void {
     this.#stopped.set(group, contradiction);
-    save(this.#stoppedPath, this.#stopped);
+    writeJsonFile(this.#stoppedPath, Object.fromEntries(this.#stopped));
   }
 
   /** Undefined: its state no longer differs. */
   noteDiverged(group: GroupName, own: Checkpoint | undefined): void {
     if (own === undefined) this.#diverged.delete(group);
     else this.#diverged.set(group, { index: own.index, digest: toHex(own.digest) });
-    save(this.#divergedPath, this.#diverged);
+    writeJsonFile(this.#divergedPath, Object.fromEntries(this.#diverged));
   }
-}
-
-function save(path: string, byGroup: ReadonlyMap<string, unknown>): void {
-  writeFileDurably(path, `${JSON.stringify(Object.fromEntries(byGroup), undefined, 2)}\n`, 0o644);
 }
 
 /** Throws `DATA_CORRUPT` after {@link GroupMemory.noteLoss}. */

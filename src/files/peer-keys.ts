@@ -15,8 +15,7 @@ import { emptyBytes, equalBytes } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { type AgentId, groupDefault, type GroupName, type LogIndex } from "../core/ids.ts";
 import { allMembers, type Members } from "../core/members.ts";
-import { checkFormat, corrupt, publicKeyText, readJsonFile } from "./cluster-file.ts";
-import { writeFileDurably } from "./durable-file.ts";
+import { checkFormat, corrupt, publicKeyText, readJsonFile, writeJsonFile } from "./cluster-file.ts";
 
 const fileName = "peers.json";
 const format = 1;
@@ -208,7 +207,7 @@ export class PeerKeys {
   #write(): void {
     const keys = Object.fromEntries([...this.#firstKeys].map(([id, key]) => [id, publicKeyText(key)]));
     const groups = Object.fromEntries([...this.#groups].map(([name, group]) => [name, written(group)]));
-    writeFileDurably(this.#path, `${JSON.stringify({ format, keys, groups }, undefined, 2)}\n`, 0o644);
+    writeJsonFile(this.#path, { format, keys, groups });
     this.#isStale = false;
   }
 }
