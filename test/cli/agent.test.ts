@@ -183,7 +183,8 @@ describe("init and agent", { timeout: 60_000 }, () => {
       2,
       "name is empty",
     );
-    expectClear(await place.run(["tour", "byzantine", "--data", ""]), 2, "name is empty");
+    // The option must refuse it: the later check, whose words are similar, lets an empty folder pass.
+    expectClear(await place.run(["tour", "byzantine", "--data", ""]), 2, "is invalid. The name is empty");
     expectClear(await place.run(["backup", "", "--keep", "2"]), 2, "name is empty");
     expectClear(await place.run(["keys", "a", "--in", "k".repeat(300)]), 1, "too long");
     expect([readdirSync("."), readFileSync("key.pem", "utf8")]).toEqual([["key.pem"], "mine"]);
