@@ -101,6 +101,11 @@ export function refuseAfterLoss(dataFolder: string): void {
   );
 }
 
+/** The groups whose state differed from their leader's when the agent last ran. */
+export function divergedGroups(dataFolder: string): readonly string[] {
+  return [...readOrEmpty(join(dataFolder, divergedFile)).keys()];
+}
+
 /** Called when an operator has chosen this agent's history as the valid one. */
 export function clearStoppedGroups(dataFolder: string): void {
   for (const name of [stoppedFile, divergedFile, lossFile]) rmSync(join(dataFolder, name), { force: true });

@@ -3,6 +3,7 @@ import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
+import { GroupMemory } from "../../src/files/group-memory.ts";
 import { Workplace } from "./harness.ts";
 
 interface CheckJson {
@@ -132,6 +133,14 @@ describe("journal check", { timeout: 60_000 }, () => {
     ]);
     expect(readdirSync(folder)).not.toContain("agent_2");
     expect(readdirSync(join(folder, "agent_1"))).not.toContain("journal");
+  });
+
+  test("a folder that lacks acknowledged entries is not sound, although no block is damaged", async () => {
+    await using place = new Workplace();
+    await place.json(["init", "--id", "a", "--listen", "127.0.0.1:7400", "--data", "a"]);
+    new GroupMemory("a").noteLoss("The journal ends too early.");
+    const { code, stdout } = await place.run(["journal", "check", "--data", "a"]);
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/^✖ a .* LOST: .* lacks entries/)]);
   });
 
   test("without any journal", async () => {

@@ -208,6 +208,21 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     );
   });
 
+  test("a state that differed from the leader's is not taken over without a warning", async () => {
+    await using place = new Workplace();
+    await place.serve({ agents: 1 });
+    await place.json(["backup", "saved"]);
+    await place.stopServing();
+    const memory = new GroupMemory(first);
+    memory.noteDiverged("main" as GroupName, { index: 1 as LogIndex, digest: new Uint8Array(4) });
+    const recover = ["recover", "--data", first];
+    const restore = ["restore", "saved", "--data", "new", "--gates-from", first];
+    expect(await place.json(recover)).toMatchObject({ diverged: ["main"] });
+    for (const command of [recover, restore, [...recover, "--force"]])
+      expect((await place.run(command)).stdout).toMatch(/differed from .* leader's, and may be wrong/);
+    expect(await place.json(recover)).toMatchObject({ diverged: [] });
+  });
+
   test("a folder without an agent is refused, and nothing is created", async () => {
     await using place = new Workplace();
     const { code, stderr } = await place.run(["recover", "--data", ".", "--force"]);

@@ -17,6 +17,7 @@ import { pbftCodecWith } from "../../pbft/codec.ts";
 import { checksum, checksumRange } from "../../platform/checksum.ts";
 import { readIdentity, requireJournal, snapshotFolderOf } from "../../files/data-folder.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
+import { refuseAfterLoss } from "../../files/group-memory.ts";
 import { NodeDisk } from "../../files/node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
 import { type AgentFolder, agentFoldersIn, isAgentFolder, readAgents } from "../cluster/cluster-folder.ts";
@@ -115,7 +116,10 @@ function placesIn(data: string): readonly JournalFolder[] {
 async function tryCheck({ dataFolder, lost }: JournalFolder): Promise<CheckedJournal | Lost> {
   try {
     if (lost !== undefined && !isAgentFolder(dataFolder)) throw lost;
-    return await checkJournal(dataFolder);
+    const checked = await checkJournal(dataFolder);
+    // An older copy has no damaged block, but its agent does not start.
+    if (checked.sound) refuseAfterLoss(dataFolder);
+    return checked;
   } catch (error) {
     const { code, message, hint } = failureFrom(error);
     if (code === "INTERNAL") throw error;

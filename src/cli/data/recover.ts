@@ -6,6 +6,7 @@ import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import { readIdentity } from "../../files/data-folder.ts";
+import { divergedGroups } from "../../files/group-memory.ts";
 import { refusedPeers } from "../../files/peer-keys.ts";
 import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../../files/recover.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
@@ -70,10 +71,16 @@ also the other survivors: quorate init --join, quorate members add.`,
     const { others, unsound, canDecide } = answers;
     const unasked = [...answers.unasked.keys()];
     const start = agentCommandFor(options.data, survivor);
+    const diverged = divergedGroups(options.data);
+    const differs = (advice: string): string[] =>
+      diverged.map(
+        (group) => `Its state of ${group} differed from the leader's, and may be wrong. ${advice}`,
+      );
     if (options.force !== true) {
       const { agent, groups } = survivor;
-      context.result({ agent, groups: groups.map(jsonOf), others, unasked, changed: false }, [
+      context.result({ agent, groups: groups.map(jsonOf), others, unasked, diverged, changed: false }, [
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
+        ...differs("Prefer another survivor, or a backup."),
         ...others.map(
           ({ id, address }) =>
             `${id} answers, at ${address}: it ${unsound.includes(id) ? "takes no part, and may be damaged or new" : "is not lost"}`,
@@ -89,17 +96,21 @@ also the other survivors: quorate init --join, quorate members add.`,
     writeSingleMemberFile(options.data);
     const { agent, groups, unmoved } = done;
     const cluster = clusterIdText(done.cluster);
-    context.result({ agent, cluster, groups: groups.map(jsonOf), unmoved, unasked, changed: true }, [
-      ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
-      ...unmoved.map(
-        (group) =>
-          `${group} may give out lost versions and task ids again: restart its clients, or back it up now and restore that.`,
-      ),
-      ...doubtLines(survivor, answers, "If it is of the old cluster, stop it now."),
-      `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
-      "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
-      `  ${start ?? "(with the program that hosts its groups)"}`,
-    ]);
+    context.result(
+      { agent, cluster, groups: groups.map(jsonOf), unmoved, unasked, diverged, changed: true },
+      [
+        ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
+        ...differs("It counts as right from now on: check it before you let clients in."),
+        ...unmoved.map(
+          (group) =>
+            `${group} may give out lost versions and task ids again: restart its clients, or back it up now and restore that.`,
+        ),
+        ...doubtLines(survivor, answers, "If it is of the old cluster, stop it now."),
+        `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
+        "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
+        `  ${start ?? "(with the program that hosts its groups)"}`,
+      ],
+    );
   });
 }
 

@@ -11,6 +11,7 @@ import {
 } from "../../files/backup/backup-file.ts";
 import { addLaterActions } from "../../files/backup/later-state.ts";
 import { restoreInto } from "../../files/backup/restore.ts";
+import { divergedGroups } from "../../files/group-memory.ts";
 import { KindsFile } from "../../files/kinds-file.ts";
 import { inspectSurvivor } from "../../files/recover.ts";
 import { requireVacant } from "../../files/new-folder.ts";
@@ -188,6 +189,10 @@ export async function backupToRestore(
     return later === undefined ? read : addLaterActions(read, later, recorded() ?? stockMachines());
   });
   const warnings = [...missingDecisions(backup, gatesFrom)];
+  if (later !== undefined && divergedGroups(later).includes(group))
+    warnings.push(
+      `The state in ${later} differed from its leader's, and may be wrong. If you can, repeat this with another agent's folder.`,
+    );
   if (later !== undefined && !isExact)
     warnings.push(
       `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
