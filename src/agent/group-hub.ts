@@ -84,6 +84,8 @@ export class GroupHub implements GroupObserver {
   #access: Access | undefined;
   #accessRevision = 0;
   #problem: QuorateError | undefined;
+  /** Its state differed before a restart, and the replay has yet to tell whether it still does (R107). */
+  #isSuspect = false;
   #lastBefore = Number.POSITIVE_INFINITY;
   /** The last leader that we knew of. It stays while there is none. */
   #led: { readonly leader: AgentId; readonly term: number } | undefined;
@@ -412,7 +414,7 @@ export class GroupHub implements GroupObserver {
     const hosted = this.#readable;
     const { seal, isCurrent } = this.#services;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
-    if (isCurrent?.() === false) return this.#refuse(done, "notLeader");
+    if (this.#isSuspect || isCurrent?.() === false) return this.#refuse(done, "notLeader");
     if (seal === undefined || !isForRecord(question)) return hosted.query(question, at, done);
     return hosted.query(question, at, (answer) =>
       done(answer.kind === "reply" ? { ...answer, bytes: seal(question, answer.bytes) } : answer),
@@ -425,6 +427,7 @@ export class GroupHub implements GroupObserver {
   }
 
   #updateProblem(): void {
+    this.#isSuspect = this.#hosted?.status().divergedBefore !== undefined;
     const status = this.status();
     this.#problem = status && problemOf(status);
   }
@@ -493,7 +496,8 @@ export class GroupHub implements GroupObserver {
   backUp(at: ReadAt, done: (result: BackupResult) => void): Cancel {
     const hosted = at === "local" ? this.#hosted : this.#readable;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
-    if (this.#services.isCurrent?.() === false) return this.#refuse(done, "notLeader");
+    const mustWait = (this.#isSuspect && at !== "local") || this.#services.isCurrent?.() === false;
+    if (mustWait) return this.#refuse(done, "notLeader");
     return this.#backups.open(hosted, at, done);
   }
 

@@ -173,6 +173,8 @@ export interface LogStatus {
   readonly divergedAt?: LogIndex;
   /** Of its state there, for the host to remember. Absent in Byzantine groups. */
   readonly divergedDigest?: Uint8Array;
+  /** Its state differed there before a restart. The replay will end with the event `diverged` or `converged`. */
+  readonly divergedBefore?: LogIndex;
   /** Byzantine groups only: the last reported state of each member, this one included. Members that were never heard are missing. */
   readonly standings?: readonly ReplicaStatus[];
 }

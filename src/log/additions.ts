@@ -22,6 +22,7 @@ export const addedIn = {
   "heartbeat.heldFrom": 2,
   "heartbeatAnswer.priority": 2,
   "heartbeatAnswer.pledge": 2,
+  "heartbeatAnswer.checkpoint": 3,
   hibernate: 2,
   hibernating: 2,
   wakeUp: 2,

@@ -1,12 +1,15 @@
 /**
  * Detects states that differ after the same commands. Each member takes a digest of its state at every checkpoint, and
  * heartbeats carry the leader's newest one. A follower whose digest differs reports it, and answers no clients while another
- * member leads (`problemOf`). It can't tell which state is wrong, nor repair it: the state machine is not deterministic, or
- * memory is faulty. So it keeps comparing: the next leader may have the same state.
+ * member leads (`problemOf`). We can't repair a state: the state machine is not deterministic, or memory is faulty.
+ *
+ * The leader's state may be the wrong one. So a follower that reports sends its own digest back, and if a majority of the voters
+ * has the same, that one counts, also against the leader (R108).
  */
 import { assert, equalBytes, limits, type LogIndex } from "../core/index.ts";
 import type { Checkpoint } from "./messages.ts";
-import type { LogState } from "./state.ts";
+import type { Progress } from "./progress.ts";
+import type { LeaderState, LogState } from "./state.ts";
 
 /** The state machine has applied everything up to `index`. `digest`: of its state, if `index` is a checkpoint. */
 export function noteApplied(state: LogState, index: LogIndex, digest: Uint8Array | undefined): void {
@@ -32,20 +35,51 @@ export function receiveCheckpoint(state: LogState, theirs: Checkpoint): void {
     state.awaitedCheckpoint ??= theirs;
     return;
   }
-  if (theirs.index <= state.comparedThrough && state.diverged === undefined) return;
-  const own = state.checkpoints.find(({ index }) => index === theirs.index);
+  const own = ownCheckpoint(state, theirs.index);
   if (own !== undefined) compare(state, own, theirs);
 }
 
+/** For heartbeats. A leader that doubts its own state must not accuse others with it. */
+export function trustedCheckpoint(state: LogState, leading: LeaderState): Checkpoint | undefined {
+  return state.isSuspect ? leading.majorityCheckpoint : state.checkpoints.at(-1);
+}
+
+/** Counts the digest in a heartbeat answer. If a majority of the voters has it, the leader compares its own with it. */
+export function countCheckpoint(
+  state: LogState,
+  leading: LeaderState,
+  peer: Progress,
+  theirs: Checkpoint | undefined,
+): void {
+  peer.checkpoint = theirs;
+  if (theirs === undefined) return;
+  const own = ownCheckpoint(state, theirs.index);
+  const { voters } = state.members;
+  const agreeing = voters.filter((id) => {
+    const other = id === state.self ? own : leading.peers.get(id)?.checkpoint;
+    return other?.index === theirs.index && equalBytes(other.digest, theirs.digest);
+  });
+  // Not a quorum: a flexible one may be smaller, so two digests could have one each.
+  if (2 * agreeing.length <= voters.length) return;
+  leading.majorityCheckpoint = theirs;
+  if (own !== undefined) compare(state, own, theirs);
+}
+
+function ownCheckpoint(state: LogState, index: LogIndex): Checkpoint | undefined {
+  return state.checkpoints.findLast((own) => own.index === index);
+}
+
 function compare(state: LogState, own: Checkpoint, theirs: Checkpoint): void {
-  const isFirstTime = own.index > state.comparedThrough;
-  if (isFirstTime) state.comparedThrough = own.index;
+  // A late message must not undo the result of a later checkpoint.
+  if (own.index < state.comparedThrough) return;
+  state.comparedThrough = own.index;
   if (!equalBytes(own.digest, theirs.digest)) {
-    if (isFirstTime) diverge(state, own);
-  } else if (state.diverged !== undefined && own.index >= state.diverged.index) converge(state);
+    if (state.diverged?.index !== own.index) diverge(state, own);
+  } else if (state.diverged !== undefined) converge(state);
 }
 
 function diverge(state: LogState, own: Checkpoint): void {
+  state.comparedThrough = own.index;
   state.diverged = own;
   state.divergedBefore = undefined;
   state.out.events.push({ kind: "diverged", index: own.index });
@@ -53,7 +87,7 @@ function diverge(state: LogState, own: Checkpoint): void {
 
 /** Ends the report of a state that differs, if there is one. */
 export function converge(state: LogState): void {
-  if ((state.diverged ?? state.divergedBefore) === undefined) return;
+  if (!state.isSuspect) return;
   state.diverged = state.divergedBefore = undefined;
   state.out.events.push({ kind: "converged" });
 }

@@ -168,6 +168,7 @@ function messageLayout(version: WireVersion, checksum: RangeChecksum): Layout<Lo
         round: uint53,
         priority: since("heartbeatAnswer.priority", priority(255)),
         pledge: since("heartbeatAnswer.pledge", orNone(micros, 0 as Micros)),
+        checkpoint: since("heartbeatAnswer.checkpoint", optional(checkpoint)),
       }),
     ],
     commit: [10, struct({ term, commit: index })],

@@ -124,19 +124,21 @@ export function takeRun(state: LogState, from: AgentId, run: Run): boolean {
 export function receiveHeartbeat(state: LogState, from: AgentId, message: Heartbeat): void {
   const isLeader = acceptLeader(state, from, message.term);
   const pledge = isLeader ? pledgeVote(state) : undefined;
+  // First, so that the answer has the result: the group may hibernate after it.
+  if (isLeader && message.checkpoint !== undefined) receiveCheckpoint(state, message.checkpoint);
   // Rounds restart in each term, and the sender may lead again in ours. There, the old round would confirm newer reads (R14).
   answerHeartbeat(state, from, isLeader ? message.round : refusalRound, pledge);
   if (!isLeader) return;
   state.nextPriority = message.nextPriority ?? 0;
   retainFrom(state, message.heldFrom);
   commitMatched(state, message.commit);
-  if (message.checkpoint !== undefined) receiveCheckpoint(state, message.checkpoint);
   if (state.role.kind === "follower") resendReadRequest(state, state.role);
 }
 
 export function answerHeartbeat(state: LogState, to: AgentId, round: number, pledge?: Micros): void {
   const priority = state.effectivePriority;
-  state.send(to, { kind: "heartbeatAnswer", term: state.term, round, priority, pledge });
+  const checkpoint = state.diverged && state.checkpoints.at(-1);
+  state.send(to, { kind: "heartbeatAnswer", term: state.term, round, priority, pledge, checkpoint });
 }
 
 export function receiveCommit(state: LogState, from: AgentId, message: Commit): void {

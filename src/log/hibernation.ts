@@ -130,13 +130,15 @@ function isIdle(state: LogState, leading: LeaderState): boolean {
   return true;
 }
 
+/** A member whose state differs stays awake, because heartbeats and their answers carry the digests (R108). */
 function isSettled(state: LogState): boolean {
   const { log, pending, commitIndex, delivery, confirmedReads } = state;
   return (
     commitIndex === log.last &&
     delivery.applied === log.last &&
     pending.durableIndex === log.last &&
-    confirmedReads.length === 0
+    confirmedReads.length === 0 &&
+    !state.isSuspect
   );
 }
 

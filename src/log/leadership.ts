@@ -1,7 +1,7 @@
 /** Becoming leader, sending heartbeats, and stepping down without a quorum. */
 import { assert, emptyBytes, type AgentId, type LogIndex, type Micros } from "../core/index.ts";
 import { beat, noteStaysAwake, newIdleState } from "./hibernation.ts";
-import { converge } from "./checkpoints.ts";
+import { converge, countCheckpoint } from "./checkpoints.ts";
 import { compact } from "./compaction.ts";
 import { notePledge } from "./lease.ts";
 import { dropRemovedPeers, markLogEnd, initialPeers } from "./membership.ts";
@@ -82,6 +82,7 @@ export function receiveHeartbeatAnswer(
   if (message.round > leading.round) return;
   peer.heard(state.now.monotonic);
   peer.priority = message.priority;
+  countCheckpoint(state, leading, peer, message.checkpoint);
   if (peer.roundAnswered < message.round) peer.roundAnswered = message.round;
   noteReadQuorum(state, leading, peer);
   notePledge(state, leading, peer, message);

@@ -77,7 +77,7 @@ export interface Heartbeat {
   readonly commit: LogIndex;
   /** Counts the leader's heartbeat rounds in this term. The answer repeats it and confirms all reads from before that round. */
   readonly round: number;
-  /** The leader's newest checkpoint since its start. */
+  /** The leader's newest checkpoint since its start. If its own state differs: that of a majority, or none. */
   readonly checkpoint?: Checkpoint | undefined;
   /** The highest priority among the other available voters. Voters with a lower one let that voter campaign first. */
   readonly nextPriority?: number | undefined;
@@ -97,6 +97,8 @@ export interface HeartbeatAnswer {
   readonly priority?: number | undefined;
   /** The sender votes for no one else for this long after the heartbeat arrived (`lease.ts`). Absent: no pledge. */
   readonly pledge?: Micros | undefined;
+  /** The sender's newest checkpoint, while it reports that its state differs. */
+  readonly checkpoint?: Checkpoint | undefined;
 }
 
 /** Reports a new commit index at once. Not answered: if it is lost, the next heartbeat has the same information. */

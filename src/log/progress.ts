@@ -1,5 +1,6 @@
 import type { AgentId, LogIndex, Micros, Ticket } from "../core/index.ts";
 import type { Pledge } from "./lease.ts";
+import type { Checkpoint } from "./messages.ts";
 import type { LogLimits } from "./options.ts";
 import { Window } from "./window.ts";
 
@@ -38,6 +39,8 @@ export class Progress {
   keyIndex = 0 as LogIndex;
   /** As in its last heartbeat answer. Undefined until then, and for agents of the first wire version. */
   priority: number | undefined;
+  /** As in its last heartbeat answer. */
+  checkpoint: Checkpoint | undefined;
   /** For a caught-up voter of higher priority: when it becomes eligible for a leadership transfer. */
   stableAt: Micros | undefined;
   /** The vote pledge that ends last. Undefined: none since the last hibernation. */

@@ -18,6 +18,7 @@ import {
   type Refusal,
   type Ticket,
 } from "../core/index.ts";
+import { trustedCheckpoint } from "./checkpoints.ts";
 import { neededAfter } from "./compaction.ts";
 import { holdsLease, nextRound } from "./lease.ts";
 import type { ReadAnswer, ReadRequest } from "./messages.ts";
@@ -105,8 +106,6 @@ export function askOtherVoters(state: LogState, leading: LeaderState, gone: Agen
 
 /** Sends a heartbeat of the current round. */
 export function sendHeartbeat(state: LogState, leading: LeaderState, peer: Progress): void {
-  // Later digests of a state that may be wrong would make all followers look unfit to lead (R107).
-  const checkpoint = state.diverged ?? state.checkpoints.at(-1);
   const retainedAfter = neededAfter(leading);
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
   if (peer.commitSent < commit) peer.commitSent = commit;
@@ -117,7 +116,7 @@ export function sendHeartbeat(state: LogState, leading: LeaderState, peer: Progr
     term: state.term,
     commit,
     round: leading.round,
-    checkpoint,
+    checkpoint: trustedCheckpoint(state, leading),
     nextPriority: leading.nextPriority > 0 ? leading.nextPriority : undefined,
     heldFrom: retainedAfter < state.commitIndex ? ((retainedAfter + 1) as LogIndex) : undefined,
   });

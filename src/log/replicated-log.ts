@@ -232,7 +232,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   status(): LogStatus {
     const { role, log, base, pending, commitIndex, delivery, members, configurations, contradiction } =
       this.#state;
-    const { diverged } = this.#state;
+    const { diverged, divergedBefore } = this.#state;
     const isLeading = role.kind === "leader";
     const peers = isLeading ? [...role.peers.values()] : [];
     return {
@@ -255,6 +255,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
       successor: isLeading ? role.transfer?.to : undefined,
       ...(contradiction !== undefined && { contradiction }),
       ...(diverged !== undefined && { divergedAt: diverged.index, divergedDigest: diverged.digest }),
+      ...(divergedBefore !== undefined && { divergedBefore: divergedBefore.index }),
     };
   }
 

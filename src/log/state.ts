@@ -149,6 +149,8 @@ export class LeaderState {
   readQuorum: readonly AgentId[] | undefined;
   /** Voters that have answered since the last beat, in this order. Undefined once they are a quorum. */
   firstAnswers: AgentId[] | undefined;
+  /** The last digest that a majority of the voters was seen to have (R108). */
+  majorityCheckpoint: Checkpoint | undefined;
   /** Reads that wait for the next round. */
   queuedReads: ReadBatch | undefined;
   /** Reads whose round was sent, oldest first. */
@@ -259,7 +261,7 @@ export class LogState extends MemberState<LogProtocol> {
   awaitedCheckpoint: Checkpoint | undefined;
   /** Checkpoints up to here have been compared. */
   comparedThrough = 0 as LogIndex;
-  /** This agent's last checkpoint that differed from a leader's, unless one has been equal since. */
+  /** This agent's last checkpoint that differed from a leader's or a majority's, unless one has been equal since. */
   diverged: Checkpoint | undefined;
   /** The same from before a restart, until the replay has reached it. */
   divergedBefore: Checkpoint | undefined;
@@ -350,9 +352,14 @@ export class LogState extends MemberState<LogProtocol> {
     this.pending = new PendingRecords(0, 0 as LogIndex);
   }
 
+  /** Its state differs, or did before a restart and the replay has yet to tell. */
+  get isSuspect(): boolean {
+    return (this.diverged ?? this.divergedBefore) !== undefined;
+  }
+
   /** As a leader it would refuse writes, or answer from a state that may be wrong. */
   get isUnfitToLead(): boolean {
-    return this.isDiskFull || this.diverged !== undefined;
+    return this.isDiskFull || this.isSuspect;
   }
 
   /** The priority that counts for transfers of leadership (R42). */

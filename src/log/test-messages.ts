@@ -173,6 +173,7 @@ export const word: fc.Arbitrary<Word> = fc.oneof(
       round: number,
       priority: fc.integer({ min: 0, max: limits.priorityMax }),
       pledge,
+      checkpoint: fc.record({ index, digest: fc.uint8Array({ maxLength: 64 }) }),
     },
     { requiredKeys: ["kind", "term", "round"] },
   ),

@@ -13,6 +13,7 @@ import { freePort, temporaryFolder } from "../support/runtime.ts";
 
 const members = ["a", "b", "c"];
 const total = limits.checkpointEntriesMax;
+const patiently = { timeout: 30_000 };
 
 /** `damage` is added once. */
 function counterWith(damage: number) {
@@ -24,8 +25,8 @@ function counterWith(damage: number) {
   });
 }
 
-/** Three agents, of which c has found that its state differs. */
-async function withDamagedMember() {
+/** Three agents, of which c has found that its state differs. With the highest priority, it led until then. */
+async function withDamagedMember({ priority = 0, hasEarlySnapshot = false } = {}) {
   const [folder, cluster] = [temporaryFolder(), newClusterId()];
   const addresses = new Map<string, string>();
   for (const id of members) {
@@ -34,7 +35,7 @@ async function withDamagedMember() {
   }
   const start = async (id: string, damage = 0) => {
     const peers = Array.from(addresses, ([peer, address]) => ({ id: peer, address }));
-    const electionPriority = id === "c" ? 0 : 50;
+    const electionPriority = id === "c" ? priority : 50;
     const agent = await Agent.start({
       id,
       dataDir: join(folder, id),
@@ -44,31 +45,43 @@ async function withDamagedMember() {
     });
     onTestFinished(async () => agent.close());
     const state = { counter: counterWith(damage) };
-    const { counter } = agent.group("main", { mechanism: "raft", members, state }).state;
-    return { agent, counter, answer: async () => counter.total().then(String, ({ code }) => String(code)) };
+    const open = () => agent.group("main", { mechanism: "raft", members, state });
+    const answer = async (at?: "local") =>
+      open()
+        .state.counter.total(undefined, { at })
+        .then(String, ({ code }) => String(code));
+    open();
+    return { agent, open, answer };
   };
   const [a, , first] = await Promise.all([start("a"), start("b"), start("c", 1000)]);
   let c = first;
-  await Promise.all(Array.from({ length: total }, async () => a.counter.count()));
-  await expect.poll(c.answer).toBe("DIVERGED");
+  const takeSnapshot = async () => {
+    const from = { agents: [addresses.get("c")!], group: "main", at: "local" } as const;
+    const watched = { timeoutMs: 10_000, signal: new AbortController().signal, onProgress: () => {} };
+    await backUp({
+      path: join(folder, "saved.snapshot"),
+      existing: "keep",
+      machines: {},
+      ...from,
+      ...watched,
+    });
+  };
+  const group = c.open();
+  await group.state.counter.count();
+  if (hasEarlySnapshot) await takeSnapshot();
+  await expect.poll(() => group.status().role, patiently).toBe(priority > 0 ? "leader" : "follower");
+  const { counter } = a.open().state;
+  await Promise.allSettled(Array.from({ length: total - 1 }, async () => counter.count()));
+  await expect.poll(c.answer, patiently).toBe("DIVERGED");
   return {
     /** Resolves to what it answers afterwards. */
-    restart: async (): Promise<string> => {
+    restart: async (at?: "local"): Promise<string> => {
       await c.agent.close();
       c = await start("c");
-      return c.answer();
+      return c.answer(at);
     },
-    backUp: async () => {
-      const from = { agents: [addresses.get("c")!], group: "main", at: "local" } as const;
-      const watched = { timeoutMs: 10_000, signal: new AbortController().signal, onProgress: () => {} };
-      await backUp({
-        path: join(folder, "saved.snapshot"),
-        existing: "keep",
-        machines: {},
-        ...from,
-        ...watched,
-      });
-    },
+    backUp: takeSnapshot,
+    otherAnswers: a.answer,
   };
 }
 
@@ -84,4 +97,15 @@ test("R107: a member that restarts from a snapshot of its damaged state still an
   await c.backUp();
   expect(await c.restart()).toBe("DIVERGED");
   expect(await c.restart()).toBe("DIVERGED");
+});
+
+test("R107: a member answers nobody while it replays from a damaged snapshot", async () => {
+  const c = await withDamagedMember({ hasEarlySnapshot: true });
+  expect([await c.restart("local"), await c.restart()]).toEqual(["DIVERGED", "DIVERGED"]);
+});
+
+test("R108: a damaged leader is outvoted, and the others answer", { timeout: 60_000 }, async () => {
+  const c = await withDamagedMember({ priority: 100 });
+  // The last commands may have been refused: for a moment, the others were accused.
+  expect(Number(await c.otherAnswers())).toBeLessThanOrEqual(total);
 });

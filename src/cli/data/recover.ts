@@ -72,15 +72,11 @@ also the other survivors: quorate init --join, quorate members add.`,
     const unasked = [...answers.unasked.keys()];
     const start = agentCommandFor(options.data, survivor);
     const diverged = divergedGroups(options.data);
-    const differs = (advice: string): string[] =>
-      diverged.map(
-        (group) => `Its state of ${group} differed from the leader's, and may be wrong. ${advice}`,
-      );
     if (options.force !== true) {
       const { agent, groups } = survivor;
       context.result({ agent, groups: groups.map(jsonOf), others, unasked, diverged, changed: false }, [
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
-        ...differs("Prefer another survivor, or a backup."),
+        ...divergedLines(diverged, "Prefer another survivor, or a backup."),
         ...others.map(
           ({ id, address }) =>
             `${id} answers, at ${address}: it ${unsound.includes(id) ? "takes no part, and may be damaged or new" : "is not lost"}`,
@@ -96,21 +92,19 @@ also the other survivors: quorate init --join, quorate members add.`,
     writeSingleMemberFile(options.data);
     const { agent, groups, unmoved } = done;
     const cluster = clusterIdText(done.cluster);
-    context.result(
-      { agent, cluster, groups: groups.map(jsonOf), unmoved, unasked, diverged, changed: true },
-      [
-        ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
-        ...differs("It counts as right from now on: check it before you let clients in."),
-        ...unmoved.map(
-          (group) =>
-            `${group} may give out lost versions and task ids again: restart its clients, or back it up now and restore that.`,
-        ),
-        ...doubtLines(survivor, answers, "If it is of the old cluster, stop it now."),
-        `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
-        "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
-        `  ${start ?? "(with the program that hosts its groups)"}`,
-      ],
-    );
+    const facts = { agent, cluster, groups: groups.map(jsonOf), unmoved, unasked, diverged, changed: true };
+    context.result(facts, [
+      ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
+      ...divergedLines(diverged, "It counts as right from now on: check it before you let clients in."),
+      ...unmoved.map(
+        (group) =>
+          `${group} may give out lost versions and task ids again: restart its clients, or back it up now and restore that.`,
+      ),
+      ...doubtLines(survivor, answers, "If it is of the old cluster, stop it now."),
+      `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
+      "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
+      `  ${start ?? "(with the program that hosts its groups)"}`,
+    ]);
   });
 }
 
@@ -150,6 +144,12 @@ const adviceIfLost = [
   "Use --force only if too many disks are lost for good, not if agents are just stopped or unreachable. Look at every survivor first:",
   "use the one whose last entry has the highest term, and of those the one with the longest log.",
 ] as const;
+
+function divergedLines(groups: readonly string[], advice: string): readonly string[] {
+  return groups.map(
+    (group) => `Its state of ${group} differed from the leader's, and may be wrong. ${advice}`,
+  );
+}
 
 function doubtLines(
   { agent }: Survivor,

@@ -3,7 +3,8 @@
  * deterministic.
  */
 import { describe, expect, it } from "vitest";
-import type { LogIndex } from "../../core/index.ts";
+import { type LogIndex, Prng } from "../../core/index.ts";
+import { logHibernation as hibernation } from "../options.ts";
 import { leads, type TestAgent, TestCluster } from "./test-cluster.ts";
 
 /** Three agents with a leader, and a checkpoint at every fourth entry. The leader's first entry has index 1. */
@@ -133,20 +134,60 @@ describe("a member whose state differs", () => {
     expect(reports(cluster)).toEqual([undefined, undefined, 12]);
   });
 
-  it("R107: is the only one to report it in the end, if it led at first", () => {
+  it("R108: as a leader is outvoted by the members that it accused, and hands over", () => {
     const cluster = withWrongState(1);
-    expect(reports(cluster)).toEqual([undefined, 8, 8]);
-    cluster.transfer(cluster.agent(1), 2);
+    expect(reports(cluster)).toEqual([8, undefined, undefined]);
     cluster.run(4000);
+    expect(leads(cluster.agent(1))).toBe(false);
     expect(reports(cluster)).toEqual([8, undefined, undefined]);
     expect(cluster.agent(2).eventsOf("converged")).toEqual([{ kind: "converged" }]);
   });
 
-  function restart(cluster: TestCluster, agent: TestAgent): void {
-    const { divergedAt, divergedDigest } = agent.core.status();
+  it("R108: keeps itself and the leader awake", () => {
+    const cluster = new TestCluster({ hibernation, limits: { checkpointEntriesMax: 4 } }).start();
+    cluster.agent(3).wrongState = true;
+    decide(cluster, 8);
+    cluster.run(1000);
+    expect(cluster.agents.map(({ core }) => core.status().hibernating)).toEqual([false, true, false]);
+  });
+
+  it("R107: is not cleared by a late heartbeat with an earlier checkpoint", () => {
+    const cluster = group();
+    decide(cluster, 4);
+    const late = cluster.delay(
+      ({ message }) => message.kind === "heartbeat",
+      () => beat(cluster),
+    );
+    cluster.agent(3).wrongState = true;
+    decide(cluster, 4);
+    beat(cluster);
+    for (const sent of late) cluster.deliver(sent);
+    expect(reports(cluster)).toEqual([undefined, undefined, 8]);
+  });
+
+  it("R108: half of the voters don't outvote a leader", () => {
+    const cluster = new TestCluster({ voters: 4, limits: { checkpointEntriesMax: 4 } }).start();
+    for (const number of [3, 4]) cluster.agent(number).wrongState = true;
+    decide(cluster, 8);
+    cluster.run(4000);
+    expect(reports(cluster)).toEqual([undefined, undefined, 8, 8]);
+  });
+
+  it("R108: as a leader does not accuse members that have restarted", () => {
+    const cluster = withWrongState(3);
+    cluster.transfer(cluster.agent(1), 3);
+    cluster.run(100);
+    cluster.crash(cluster.agent(1));
+    cluster.restart(cluster.agent(1));
+    cluster.run(500);
+    expect([cluster.leader?.id, ...reports(cluster)]).toEqual(["a3", undefined, undefined, 8]);
+  });
+
+  function restart(cluster: TestCluster, agent: TestAgent, runMs = 700): void {
+    const { divergedAt: index, divergedDigest: digest } = agent.core.status();
     cluster.crash(agent);
-    cluster.restart(agent, undefined, { diverged: { index: divergedAt!, digest: divergedDigest! } });
-    cluster.run(700);
+    cluster.restart(agent, undefined, { diverged: digest && { index: index!, digest } });
+    cluster.run(runMs);
   }
 
   function restartFromSnapshot(cluster: TestCluster, agent: TestAgent): void {
@@ -183,20 +224,75 @@ describe("a member whose state differs", () => {
     expect(reports(cluster)).toEqual([undefined, undefined, report]);
   });
 
-  it("R107: is found out by members that it accused, also after their restarts", () => {
-    const cluster = withWrongState(1);
-    for (const number of [2, 3]) restartFromSnapshot(cluster, cluster.agent(number));
-    cluster.transfer(cluster.agent(1), 2);
+  /** The wrong leader a1 has accused a2, while a3 was cut off. */
+  function withAccusedMember(): TestCluster {
+    const cluster = group();
+    cluster.agent(1).wrongState = true;
+    decide(cluster, 8);
+    cluster.isolate(cluster.agent(3));
+    beat(cluster);
+    expect(reports(cluster)).toEqual([undefined, 8, undefined]);
+    return cluster;
+  }
+
+  it("R108: members that were accused at different checkpoints clear each other", () => {
+    const cluster = withAccusedMember();
+    cluster.heal();
+    decide(cluster, 4);
+    cluster.isolate(cluster.agent(2));
+    beat(cluster);
+    expect(reports(cluster)).toEqual([undefined, 8, 12]);
+    cluster.crash(cluster.agent(1));
+    cluster.heal();
     cluster.run(4000);
-    expect(reports(cluster)).toEqual([8, undefined, undefined]);
+    expect(reports(cluster).slice(1)).toEqual([undefined, undefined]);
   });
 
   it("R107: reports nothing once it is the only voter", () => {
-    const cluster = withWrongState(1);
-    cluster.transfer(cluster.agent(1), 2);
-    cluster.run(100);
-    cluster.change(cluster.agent(2), "-a1 -a3");
-    cluster.run(500);
+    const cluster = withAccusedMember();
+    cluster.change(cluster.agent(1), "-a1 -a3");
+    cluster.run(2000);
+    expect(leads(cluster.agent(2))).toBe(true);
     expect(cluster.agent(2).core.status().divergedAt).toBeUndefined();
   });
+
+  it.each([3, 5])(
+    "R108: of %i voters, just the wrong minority reports in the end, and does not lead",
+    (voters) => {
+      for (let seed = 1; seed <= 40; seed++) {
+        const prng = new Prng(seed);
+        const cluster = new TestCluster({
+          seed,
+          voters,
+          hibernation,
+          limits: { checkpointEntriesMax: 4 },
+        }).start();
+        const anyone = (): TestAgent => prng.pick(cluster.agents);
+        const wrong = new Set(Array.from({ length: (voters - 1) / 2 }, anyone));
+        for (const agent of wrong) agent.wrongState = true;
+        const steps = [
+          () => cluster.propose(anyone(), "one", "two", "three"),
+          () => cluster.transfer(cluster.leader ?? anyone(), prng.between(1, voters)),
+          () => cluster.isolate(anyone()),
+          () => cluster.heal(),
+          () => restart(cluster, anyone(), 0),
+        ];
+        for (let step = 0; step < 20; step++) {
+          prng.pick(steps)();
+          cluster.run(prng.between(1, 200));
+        }
+        cluster.heal();
+        for (const agent of cluster.agents) cluster.read(agent);
+        cluster.run(2000);
+        cluster.propose(cluster.leader!, "to", "the", "next", "checkpoint");
+        cluster.run(15_000);
+        const reporting = cluster.agents.filter(({ core }) => core.status().divergedAt !== undefined);
+        expect(
+          reporting.map(({ id }) => id),
+          `seed ${seed}`,
+        ).toEqual([...wrong].map(({ id }) => id).toSorted());
+        expect(cluster.leader?.wrongState, `seed ${seed}`).toBe(false);
+      }
+    },
+  );
 });
