@@ -181,9 +181,10 @@ export class GroupHub implements GroupObserver {
     return this.#problem;
   }
 
-  /** The last entry that is applied here; undefined where it is only in a snapshot. */
+  /** The last entry that is applied and durable here, so no crash loses it. Undefined if it is only in a snapshot. */
   decidedEnd(): LogEnd | undefined {
-    const found = this.appliedIndex > 0 ? this.#hosted?.entries(logIndex(this.appliedIndex), 1) : undefined;
+    const index = Math.min(this.appliedIndex, this.#hosted?.status().durable ?? 0);
+    const found = index > 0 ? this.#hosted?.entries(logIndex(index), 1) : undefined;
     if (found === undefined || "kind" in found) return undefined;
     return { index: found.first, term: entryTerm(found.bytes, 0) };
   }

@@ -270,6 +270,7 @@ export class Hosting {
     const begun = this.#options.repair?.(group.name, (removedAt) => {
       if (hub.isClosed) return;
       this.#log.warn(`${group.name}: this agent is out of the group, and rejoins with an empty log`);
+      this.#storeDecided(new Map([[group.name, undefined]]));
       this.#bringUp({ ...group, members: unknownMembers }, hub, removedAt);
       hub.converged();
     });
@@ -354,8 +355,12 @@ export class Hosting {
       const end = hub.appliedIndex > memory.decidedIn(hub.name) ? hub.decidedEnd() : undefined;
       if (end !== undefined) ends.set(hub.name, end);
     }
+    this.#storeDecided(ends);
+  }
+
+  #storeDecided(ends: ReadonlyMap<GroupName, LogEnd | undefined>): void {
     try {
-      memory.noteDecided(ends);
+      this.#options.memory?.noteDecided(ends);
     } catch (error) {
       this.#log.warn(`what is decided can't be noted: ${describeError(error)}`);
     }

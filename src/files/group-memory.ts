@@ -1,6 +1,6 @@
 /**
- * Stores what an agent knows of its groups but their journals lack: the last entry known to be committed, which a leader
- * must not replace after a restart; the kinds of their states; unfinished repairs; states that differ from the leader's;
+ * Stores what an agent knows of its groups but their journals lack: the last entry known to be committed, which the log
+ * must still have after a restart; the kinds of their states; unfinished repairs; states that differ from the leader's;
  * and why a group or the whole agent has stopped, which only an operator can resolve.
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -61,10 +61,16 @@ export class GroupMemory {
     return this.#decided.get(group)?.index ?? 0;
   }
 
-  /** Not synced. If a power failure loses it, the only effect is that a leader without the committed entries may go undetected. */
-  noteDecided(ends: ReadonlyMap<GroupName, LogEnd>): void {
+  /**
+   * Undefined: the group starts again with an empty log. Not synced: if a power failure loses it, a leader or a journal without the
+   * committed entries may go undetected.
+   */
+  noteDecided(ends: ReadonlyMap<GroupName, LogEnd | undefined>): void {
     if (ends.size === 0) return;
-    for (const [group, end] of ends) this.#decided.set(group, end);
+    for (const [group, end] of ends) {
+      if (end === undefined) this.#decided.delete(group);
+      else this.#decided.set(group, end);
+    }
     writeFileSync(`${this.#decidedPath}.new`, `${JSON.stringify(Object.fromEntries(this.#decided))}\n`);
     renameSync(`${this.#decidedPath}.new`, this.#decidedPath);
   }
@@ -101,6 +107,11 @@ export function refuseAfterLoss(dataFolder: string): void {
   );
 }
 
+/** By group: an entry that its log must have. */
+export function decidedEnds(dataFolder: string): ReadonlyMap<string, LogEnd> {
+  return readOrEmpty(join(dataFolder, decidedFile));
+}
+
 /** The groups whose state differed from their leader's when the agent last ran. */
 export function divergedGroups(dataFolder: string): readonly string[] {
   return [...readOrEmpty(join(dataFolder, divergedFile)).keys()];
@@ -108,5 +119,6 @@ export function divergedGroups(dataFolder: string): readonly string[] {
 
 /** Called when an operator has chosen this agent's history as the valid one. */
 export function clearStoppedGroups(dataFolder: string): void {
-  for (const name of [stoppedFile, divergedFile, lossFile]) rmSync(join(dataFolder, name), { force: true });
+  for (const name of [decidedFile, stoppedFile, divergedFile, lossFile])
+    rmSync(join(dataFolder, name), { force: true });
 }

@@ -19,17 +19,26 @@ import {
   type LogIndex,
   type Run,
 } from "../core/index.ts";
+import { notDone } from "../core/errors.ts";
 import { recallDivergence } from "./checkpoints.ts";
 import type { Append } from "./messages.ts";
 import type { Remembered } from "./options.ts";
 import type { LogState } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
 
-/** Restores what the host remembers, before the first wake. An old copy of the journal may not have the committed entry. */
+/** Restores what the host remembers, before the first wake. Throws `DATA_CORRUPT` if the journal has lost its end (R5). */
 export function applyRemembered(
   state: LogState,
   { decided, contradiction, diverged }: Remembered = {},
 ): void {
+  const { last } = state.log;
+  // A stopped member does not vote anyway, and an operator needs its data.
+  if (contradiction === undefined && decided !== undefined && decided.index > last)
+    throw notDone(
+      "DATA_CORRUPT",
+      `The journal ends at entry ${last}, but it had entries up to ${decided.index}.`,
+      "Put the latest journal back, if you have it. Otherwise restore a backup, or accept the loss with `quorate recover`.",
+    );
   state.contradiction = contradiction;
   const known = contradiction?.decided ?? decided;
   if (known !== undefined && state.log.termAt(known.index) === known.term) state.commitThrough(known.index);

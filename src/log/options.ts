@@ -32,7 +32,7 @@ export type LogLimits = Pick<Limits, (typeof lowered)[number]>;
 
 /** What the host remembers from before a restart, beyond the journal. */
 export interface Remembered {
-  /** An entry that was committed. */
+  /** An entry that was committed, and durable here. */
   readonly decided?: LogEnd | undefined;
   /** Why the member had stopped; it stays stopped (R99). */
   readonly contradiction?: Contradiction | undefined;

@@ -2,7 +2,7 @@
  * Goal: the other members repair a member whose journal is damaged, and it never votes with what is left of it. Method: real agents; a bit is
  * flipped in the journal of a stopped one.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -27,41 +27,49 @@ async function steadyAgents(place: Workplace): Promise<number[]> {
   return running.map(({ pid }) => pid);
 }
 
-describe("a damaged journal", { timeout: 120_000 }, () => {
-  test("is repaired by the others: its agent is removed, starts empty, catches up and votes again", async () => {
-    await using place = new Workplace();
-    await place.serve({ agents: 3 });
-    for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
-    await place.stopServing();
-    rot(join(place.folder, ".quorate", "agent_3", "journal"));
+/** Like a copy that was interrupted: no block that is left is damaged. */
+function cutShort(journal: string): void {
+  for (const name of readdirSync(journal)) truncateSync(join(journal, name), 8 * 4096);
+}
 
-    await place.up();
-    const log = (): string => readFileSync(join(place.folder, ".quorate", "agent_3.log"), "utf8");
-    const said = async (words: string): Promise<void> => {
-      while (!log().includes(words)) await place.json(["put", "meanwhile", "1"]);
-    };
-    await said("neither votes nor acknowledges");
-    await said("rejoins with an empty log");
-    await said("repaired; this agent votes again");
-    const { members } = (await place.json(["members"])) as unknown as {
-      members: { id: string; part: string }[];
-    };
-    expect(members.map(({ id, part }) => `${id} ${part}`).toSorted()).toEqual([
-      "agent_1 voter",
-      "agent_2 voter",
-      "agent_3 voter",
-    ]);
-    // From the damage until it started empty, it took part in nothing.
-    const silence = log().slice(log().lastIndexOf("neither votes"), log().lastIndexOf("rejoins with"));
-    expect(silence).not.toMatch(/leads in term|its voters/);
-    const { agents } = (await place.json(["status"])) as unknown as {
-      agents: { id: string; address: string }[];
-    };
-    const at = agents.find(({ id }) => id === "agent_3")?.address ?? "";
-    expect(await place.json(["get", "key-5", "--local", "--agent", at])).toMatchObject({ value: 5 });
-    const checked = await place.run(["journal", "check"]);
-    expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining("agent_3")]);
-  });
+describe("a damaged journal", { timeout: 120_000 }, () => {
+  test.each([rot, cutShort])(
+    "is repaired by the others after %o: its agent is removed, starts empty, catches up and votes again",
+    async (damage) => {
+      await using place = new Workplace();
+      await place.serve({ agents: 3 });
+      for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
+      await place.stopServing();
+      damage(join(place.folder, ".quorate", "agent_3", "journal"));
+
+      await place.up();
+      const log = (): string => readFileSync(join(place.folder, ".quorate", "agent_3.log"), "utf8");
+      const said = async (words: string): Promise<void> => {
+        while (!log().includes(words)) await place.json(["put", "meanwhile", "1"]);
+      };
+      await said("neither votes nor acknowledges");
+      await said("rejoins with an empty log");
+      await said("repaired; this agent votes again");
+      const { members } = (await place.json(["members"])) as unknown as {
+        members: { id: string; part: string }[];
+      };
+      expect(members.map(({ id, part }) => `${id} ${part}`).toSorted()).toEqual([
+        "agent_1 voter",
+        "agent_2 voter",
+        "agent_3 voter",
+      ]);
+      // From the damage until it started empty, it took part in nothing.
+      const silence = log().slice(log().lastIndexOf("neither votes"), log().lastIndexOf("rejoins with"));
+      expect(silence).not.toMatch(/leads in term|its voters/);
+      const { agents } = (await place.json(["status"])) as unknown as {
+        agents: { id: string; address: string }[];
+      };
+      const at = agents.find(({ id }) => id === "agent_3")?.address ?? "";
+      expect(await place.json(["get", "key-5", "--local", "--agent", at])).toMatchObject({ value: 5 });
+      const checked = await place.run(["journal", "check"]);
+      expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining("agent_3")]);
+    },
+  );
 
   test("does not pass for sound when `recover` asks its agent", async () => {
     await using place = new Workplace();
@@ -171,6 +179,23 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
     const { code, stderr } = await place.run(["agent", "--data", join(".quorate", "agent_1")]);
     expect(code).toBe(1);
     expect(stderr).toContain("DATA_CORRUPT");
+  });
+
+  test("R5: of a single agent is found if it was cut short, and only `recover` accepts the loss", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
+    await place.stopServing();
+    const data = ["--data", join(".quorate", "agent_1")];
+    cutShort(join(data[1]!, "journal"));
+    for (const command of [["journal", "check"], ["doctor"], ["agent"]]) {
+      const { code, stdout, stderr } = await place.run([...command, ...data]);
+      expect([code, stdout + stderr]).toEqual([1, expect.stringMatching(/journal .* entry \d+, but/)]);
+    }
+    await place.json(["recover", "--force", ...data]);
+    await place.json(["journal", "check"]);
+    await place.serve();
+    await place.json(["put", "again", "1"]);
   });
 });
 

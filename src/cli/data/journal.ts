@@ -10,14 +10,14 @@ import {
   inspectJournal,
   inspectingSnapshots,
 } from "../../journal/index.ts";
-import { unlessMalformed } from "../../core/errors.ts";
+import { notDone, unlessMalformed } from "../../core/errors.ts";
 import type { GroupName, LogIndex } from "../../core/ids.ts";
 import { logCodecWith } from "../../log/codec.ts";
 import { pbftCodecWith } from "../../pbft/codec.ts";
 import { checksum, checksumRange } from "../../platform/checksum.ts";
 import { readIdentity, requireJournal, snapshotFolderOf } from "../../files/data-folder.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
-import { refuseAfterLoss } from "../../files/group-memory.ts";
+import { decidedEnds, refuseAfterLoss } from "../../files/group-memory.ts";
 import { NodeDisk } from "../../files/node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
 import { type AgentFolder, agentFoldersIn, isAgentFolder, readAgents } from "../cluster/cluster-folder.ts";
@@ -116,10 +116,7 @@ function placesIn(data: string): readonly JournalFolder[] {
 async function tryCheck({ dataFolder, lost }: JournalFolder): Promise<CheckedJournal | Lost> {
   try {
     if (lost !== undefined && !isAgentFolder(dataFolder)) throw lost;
-    const checked = await checkJournal(dataFolder);
-    // An older copy has no damaged block, but its agent does not start.
-    if (checked.sound) refuseAfterLoss(dataFolder);
-    return checked;
+    return await checkJournal(dataFolder);
   } catch (error) {
     const { code, message, hint } = failureFrom(error);
     if (code === "INTERNAL") throw error;
@@ -127,16 +124,19 @@ async function tryCheck({ dataFolder, lost }: JournalFolder): Promise<CheckedJou
   }
 }
 
-/** Reads every block and changes nothing. Rejects if the journal or the agent's identity is missing. */
+/** Reads every block and changes nothing. Rejects if the journal, its end or the agent's identity is missing. */
 export async function checkJournal(folder: string): Promise<CheckedJournal> {
   const { agent, journal } = readIdentity(folder);
   requireJournal(folder);
   const inUseBy = await lockHolder(folder);
   const needed: SnapshotPlace[] = [];
+  const lastOf = new Map<string, number>();
   const noteNeeded = (group: GroupName, records: Iterable<Uint8Array>): void => {
     // A running agent replaces its segments and snapshots while we read.
-    const index = inUseBy === undefined ? baseSnapshotIn(records) : undefined;
-    if (index !== undefined) needed.push({ group, index });
+    if (inUseBy !== undefined) return;
+    const { snapshot, last } = boundsOf(records);
+    lastOf.set(group, last);
+    if (snapshot !== undefined) needed.push({ group, index: snapshot });
   };
   const inspect = async (): Promise<JournalReport> =>
     withDisk(join(folder, "journal"), async (disk) => inspectJournal(disk, journal, checksum, noteNeeded));
@@ -150,20 +150,38 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
   );
   const sound =
     report.sound && missingSnapshots.length === 0 && snapshots.every(({ state }) => state !== "damaged");
+  if (sound && inUseBy === undefined) requireEnds(folder, lastOf);
   return { agent, data: folder, inUseBy, report, snapshots, missingSnapshots, sound };
 }
 
-/** The index of the snapshot that a group starts from, if any. The journal does not name the mechanism, so we keep the codec that fits. */
-function baseSnapshotIn(records: Iterable<Uint8Array>): LogIndex | undefined {
+/** A journal that was cut short, or an older copy, has no damaged block. Other files of the folder show that entries are missing. */
+function requireEnds(folder: string, lastOf: ReadonlyMap<string, number>): void {
+  refuseAfterLoss(folder);
+  for (const [group, { index }] of decidedEnds(folder)) {
+    const last = lastOf.get(group) ?? 0;
+    if (last >= index) continue;
+    const what = `The journal has ${group} up to entry ${count(last)}, but it had entries up to ${count(index)}.`;
+    throw notDone("DATA_CORRUPT", what, `Put the latest journal back, or ${runIt}`);
+  }
+}
+
+/**
+ * The index of the snapshot that a group starts from, if any, and its highest entry; Infinity with pbft. The journal does not name the
+ * mechanism, so we keep the codec that fits.
+ */
+function boundsOf(records: Iterable<Uint8Array>): { snapshot: LogIndex | undefined; last: number } {
   let fitting: (typeof codecs)[number] | undefined;
-  let index: LogIndex | undefined;
+  let snapshot: LogIndex | undefined;
+  let last = 0;
   for (const bytes of records) {
     fitting ??= codecs.find((codec) => unlessMalformed(() => codec.decodeRecord(bytes)));
     const record = unlessMalformed(() => fitting?.decodeRecord(bytes));
     if (record?.kind === "base")
-      index = record.snapshot && ("content" in record ? record.content : record).index;
+      snapshot = record.snapshot && ("content" in record ? record.content : record).index;
+    if (record?.kind === "entries") last = Math.max(last, record.run.last);
+    else if (record?.kind === "base" && "index" in record) last = Math.max(last, record.index);
   }
-  return index;
+  return { snapshot, last: fitting === codecs[1] ? Infinity : last };
 }
 
 /** Folders of the first version have no snapshots. */

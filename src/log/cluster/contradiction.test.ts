@@ -161,6 +161,13 @@ describe("a leader whose log contradicts committed entries", () => {
     expect(agent.log).toHaveLength(3);
   });
 
+  test("R5: a journal that ends before the remembered entry is damaged", () => {
+    const { cluster, agent } = decided();
+    cluster.crash(agent);
+    const remembers = { decided: { index: 4 as LogIndex, term: 1 as Term } };
+    expect(() => cluster.restart(agent, undefined, remembers)).toThrow(/ends at entry 3, .* up to 4/);
+  });
+
   test("an older copy of the journal may lack the remembered entry, which then does not count", () => {
     const { cluster, agent } = decided();
     cluster.crash(agent);

@@ -194,6 +194,16 @@ export const diskBugs = [
   },
   {
     pitfall: 26,
+    bug: "a member votes with a journal that was cut short",
+    file: "src/log/contradiction.ts",
+    text: "decided.index > last",
+    becomes: "false",
+    unseen: "no simulated disk is put back as it was",
+    test: "src/log/cluster/contradiction.test.ts",
+    title: "R5: a journal that ends before the remembered entry is damaged",
+  },
+  {
+    pitfall: 26,
     bug: "a damaged member takes the place of its successor",
     file: "src/agent/repair.ts",
     text: "this.#isNameTaken(status, report)",
