@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { QuorateError } from "../core/errors.ts";
-import { type AgentId, type GroupName } from "../core/ids.ts";
+import { type AgentId, type GroupName, type LogIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { membersOf } from "../core/members.ts";
 import { systemClock } from "../platform/clock.ts";
@@ -14,6 +14,14 @@ test("commands from this process always wait for others, to share a sync", () =>
   const { group, hub, listener } = withListener();
   for (const session of [5, 5, 6, 5]) hub.propose(listener, [command(session, 1)]);
   expect(group.proposals.map(({ isWholeBatch }) => isWholeBatch)).toEqual([false, false, false, false]);
+});
+
+test("R5: an applied entry is stored as decided only once it is durable here", () => {
+  const { group, hub } = withListener();
+  for (const sequence of [1, 2]) group.apply(5, sequence, answer);
+  const status = { ...group.status(), durable: 1 as LogIndex };
+  group.status = () => status;
+  expect(hub.decidedEnd()?.index).toBe(1);
 });
 
 describe("answers", () => {

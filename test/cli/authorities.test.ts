@@ -2,7 +2,8 @@
  * Goal: an agent accepts keys from a company's authority only if configured to, whatever the environment variables say. Method: a root
  * authority with two departments below it; agents and commands as processes, with variables that are meant for other programs.
  */
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { OpensslAuthority, hasOpenssl } from "../support/openssl-authority.ts";
@@ -47,6 +48,14 @@ describe.skipIf(!hasOpenssl)("an authority below another one", { timeout: 90_000
       expect(await asked(believes)).toBe("served");
       expect(await asked(other)).toContain("DENIED");
     }
+  });
+
+  test("need not be there for `init`, if every agent has keys", async () => {
+    await using place = new Workplace();
+    const cluster = new OpensslAuthority(place.folder, "cluster");
+    const folder = dirname(cluster.issue("a", [cluster]));
+    await place.json(["init", "a=127.0.0.1:7400", "--keys", folder, "--data", "fleet"]);
+    expect(readFileSync("fleet/a/keys.pem")).toEqual(readFileSync(join(folder, "a.pem")));
   });
 
   test("with the root in the file as well, the doctor warns that all authorities below it are accepted", async () => {

@@ -138,16 +138,21 @@ function publicFileIn(folder: string): string {
   return join(folder, `${authorityName}.crt`);
 }
 
-/** Creates keys for the agents that have none in the folder. They trust the authorities that the folder trusts. */
+/**
+ * Creates keys for the agents that have none in the folder. They trust the authorities that the folder trusts. Undefined if all have
+ * keys: then the authority may be elsewhere.
+ */
 export async function makeMissingKeys(
   folder: string,
   agents: readonly string[],
   hostsOf?: KeyRequest["hostsOf"],
-): Promise<NewKeys> {
+): Promise<NewKeys | undefined> {
+  const names = agents.filter((name) => !existsSync(pathOf(folder, name)));
+  if (names.length === 0) return undefined;
   return makeKeys(folder, {
     hostsOf,
     alsoTrusted: trustsBeyond(publicFileIn(folder), []) ? publicFileIn(folder) : undefined,
-    names: agents.filter((name) => !existsSync(pathOf(folder, name))),
+    names,
     isAgent: true,
   });
 }

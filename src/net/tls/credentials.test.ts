@@ -31,6 +31,16 @@ describe("a file of keys", () => {
     expect(Math.round((endsAtMs - Date.now()) / (24 * 60 * 60 * 1000))).toBe(40);
   });
 
+  test.each(["Doe, Ann", '#1 "a+b" <c>; ', String.raw`corp\,ann`])(
+    "has the name %s without escapes",
+    async (name) => {
+      const authority = await Authority.make();
+      const path = join(temporaryFolder(), "client.pem");
+      writeFileSync(path, await authority.issue({ name, isAgent: false }, Infinity));
+      expect(new Credentials(path).party.name).toBe(name);
+    },
+  );
+
   test("may have its parts in any order, and further trusted authorities", async () => {
     const keys = await TestKeys.make("a");
     const { pem } = await Authority.make();

@@ -240,7 +240,9 @@ function partyOf(certificate: X509Certificate): Party {
   const { subject = "" } = certificate as { readonly subject?: string };
   const names = subject.split("\n").filter((line) => line.startsWith("CN="));
   // With several names it would be unclear which one counts.
-  const name = names.length === 1 ? (names[0] ?? "").slice(3) : "";
+  const escaped = names.length === 1 ? (names[0] ?? "").slice(3) : "";
+  // Node escapes as RFC 2253 does, but operators type `Doe, Ann`. Control characters stay escaped.
+  const name = escaped.replaceAll(/\\([,+"\\<>;# ])/g, "$1");
   return { name, isAgent: isFor(certificate, serverUse) };
 }
 
