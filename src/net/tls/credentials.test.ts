@@ -125,13 +125,19 @@ describe("a file of keys", () => {
     credentials.refresh();
     expect(notes.count("error")).toBe(0);
     const cutInSecondAuthority = own + (await Authority.make()).certificate.slice(0, 200);
-    for (const text of ["nothing", readFileSync(join(keys.folder, "b.pem"), "utf8"), cutInSecondAuthority]) {
+    const ofUnknownIssuer = [...blocks(own).slice(0, 2), (await Authority.make()).certificate].join("");
+    for (const text of [
+      "nothing",
+      readFileSync(join(keys.folder, "b.pem"), "utf8"),
+      cutInSecondAuthority,
+      ofUnknownIssuer,
+    ]) {
       writeFileSync(`${path}.new`, text);
       renameSync(`${path}.new`, path);
       credentials.refresh();
       credentials.refresh();
     }
-    expect(notes.count("error the old keys are still in use")).toBe(3);
+    expect(notes.count("error the old keys are still in use")).toBe(4);
     expect([credentials.context, renewals]).toEqual([context, 0]);
     // Some programs write the same file again and again.
     writeFileSync(path, own);

@@ -39,6 +39,8 @@ interface LoadedKeys {
   readonly endsAtMs: number;
   readonly endsWithAuthority: boolean;
   readonly mayDial: boolean;
+  /** An authority in the file has issued the certificate. */
+  readonly hasIssuer: boolean;
   readonly widest: string | undefined;
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
@@ -168,6 +170,11 @@ export class Credentials {
         // They still serve clients, which expired keys don't.
         this.#rereadAtMs = this.endsAtMs;
         throw notForClients(this.path);
+      }
+      // The other agents trust the same authorities as we do, so they would refuse us.
+      if (isAgent && !held.hasIssuer && this.#held.hasIssuer && this.daysLeft > 0) {
+        this.#rereadAtMs = this.endsAtMs;
+        throw badOption(`No authority in ${this.path} has issued its certificate.`, "Add that authority.");
       }
       this.#held = held;
     } catch (error) {
@@ -350,6 +357,7 @@ function read(path: string): LoadedKeys {
     endsAtMs: Math.min(ownEndMs, issuersEndMs),
     endsWithAuthority: issuersEndMs <= ownEndMs,
     mayDial: isFor(own, clientUse),
+    hasIssuer: issuers.length > 0,
     widest: widestOf(believed),
     options,
     context: contextOf(path, options),
@@ -393,6 +401,7 @@ function readTrust(path: string): LoadedKeys {
     endsAtMs: lastEndOf(authorities),
     endsWithAuthority: true,
     mayDial: true,
+    hasIssuer: false,
     widest: undefined,
     options,
     context: contextOf(path, options),
