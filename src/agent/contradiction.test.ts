@@ -82,6 +82,19 @@ test("a member whose state diverged answers nobody, until it leads or restores t
   expect(hub.problem).toBeUndefined();
 });
 
+test("R107: during the replay of a state that differed, a read barrier waits, and a local query is refused", async () => {
+  const group = new FakeGroup();
+  const status = { ...group.status(), divergedBefore: 8 as LogIndex };
+  group.status = () => status;
+  const hub = new GroupHub("main" as GroupName, systemClock, scheduler);
+  hub.attach(group);
+  const results: unknown[] = [];
+  hub.catchUp((isCurrent) => void results.push(isCurrent));
+  hub.query(Uint8Array.of(9), "local", ({ kind }) => results.push(kind));
+  await until(() => results.length > 0, "the local query ends");
+  expect([results, group.queries.length]).toEqual([["refused"], 1]);
+});
+
 test("a member that can't store that its state differs goes on, with a warning", () => {
   const logger = new Notes();
   const memory = { noteDiverged: () => assert.fail("no space left") };

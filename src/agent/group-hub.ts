@@ -415,10 +415,16 @@ export class GroupHub implements GroupObserver {
     const hosted = this.#readable;
     const { seal, isCurrent } = this.#services;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
-    if (this.#isSuspect || isCurrent?.() === false) return this.#refuse(done, "notLeader");
-    if (seal === undefined || !isForRecord(question)) return hosted.query(question, at, done);
+    if ((this.#isSuspect && at === "local") || isCurrent?.() === false)
+      return this.#refuse(done, "notLeader");
+    // A linearizable query waits for the replay, which may find that the state still differs.
+    const settle: typeof done = this.#isSuspect
+      ? (answer) =>
+          done(this.#problem === undefined ? answer : { kind: "refused", refusal: { kind: "closed" } })
+      : done;
+    if (seal === undefined || !isForRecord(question)) return hosted.query(question, at, settle);
     return hosted.query(question, at, (answer) =>
-      done(answer.kind === "reply" ? { ...answer, bytes: seal(question, answer.bytes) } : answer),
+      settle(answer.kind === "reply" ? { ...answer, bytes: seal(question, answer.bytes) } : answer),
     );
   }
 

@@ -270,9 +270,12 @@ export class Hosting {
     const begun = this.#options.repair?.(group.name, (removedAt) => {
       if (hub.isClosed) return;
       this.#log.warn(`${group.name}: this agent is out of the group, and rejoins with an empty log`);
-      this.#storeDecided(new Map([[group.name, undefined]]));
       this.#bringUp({ ...group, members: unknownMembers }, hub, removedAt);
       hub.converged();
+      // Not at once: until the empty log is durable, a restart must still find the old one too short.
+      this.#after(decidedNotedMs, () => {
+        if (!hub.isClosed) this.#storeDecided(new Map([[group.name, undefined]]));
+      });
     });
     if (begun !== true) return false;
     this.#log.error(

@@ -48,7 +48,7 @@ function unusable(group: GroupName, index: number, what: string, toDo: string, c
   return notDone(
     "DATA_CORRUPT",
     message,
-    `${toDo}, leave this member stopped: the others go on while they are a quorum.`,
+    `${toDo}, leave this member stopped: the others go on while they are a quorum. If it is the only one: quorate restore.`,
     cause,
   );
 }

@@ -151,10 +151,11 @@ export function readJsonFile(path: string, what: string): Record<string, unknown
   throw corrupt(path, undefined);
 }
 
-/** The entries of a JSON file that an agent can do without. Empty if it is missing or damaged. Throws `DENIED` if it can't be read. */
-export function readOrEmpty<T>(path: string): Map<string, T> {
+/** The entries of a JSON file that an agent can do without. Damaged ones are left out. Throws `DENIED` if it can't be read. */
+export function readOrEmpty<T>(path: string, isSound: (value: T) => boolean = () => true): Map<string, T> {
   try {
-    return new Map(Object.entries(readJsonFile(path, "file") as Record<string, T>));
+    const entries = Object.entries(readJsonFile(path, "file") as Record<string, T>);
+    return new Map(entries.filter(([, value]) => value !== null && isSound(value)));
   } catch (error) {
     if ((error as QuorateError).code === "DENIED") throw error;
     return new Map();

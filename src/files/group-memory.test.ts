@@ -44,6 +44,18 @@ describe("the stored facts about groups", () => {
     expect(() => new GroupMemory(folder)).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
   });
 
+  test.each(['{"main":null}', '{"main":5}', '{"main":{"map":5}}'])(
+    "skip an entry like %s, but not for a stopped group",
+    (text) => {
+      const folder = temporaryFolder();
+      for (const name of ["decided", "diverged", "kinds"]) writeFileSync(join(folder, `${name}.json`), text);
+      const memory = new GroupMemory(folder);
+      expect([memory.of(main), memory.kinds.note(main, new Map())]).toEqual([{}, []]);
+      writeFileSync(join(folder, "stopped.json"), text);
+      expect(() => new GroupMemory(folder)).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
+    },
+  );
+
   test.each(["kinds.json", "repairs.json", "decided.json"])(
     "don't take an unreadable %s for empty",
     (name) => {

@@ -11,7 +11,8 @@ import { notDone } from "../core/errors.ts";
 import type { GroupName, LogIndex } from "../core/ids.ts";
 import type { Checkpoint, LogEnd } from "../log/messages.ts";
 import type { Remembered } from "../log/options.ts";
-import { readJsonFile, readOrEmpty, writeJsonFile } from "./cluster-file.ts";
+import { count } from "../platform/numbers.ts";
+import { corrupt, readJsonFile, readOrEmpty, writeJsonFile } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
 import { KindsFile } from "./kinds-file.ts";
 import { RepairsFile } from "./repairs-file.ts";
@@ -20,6 +21,12 @@ const decidedFile = "decided.json";
 const stoppedFile = "stopped.json";
 const divergedFile = "diverged.json";
 const lossFile = "lost-entries.txt";
+
+interface WrittenCheckpoint {
+  readonly index: LogIndex;
+  /** In hexadecimal digits. */
+  readonly digest: string;
+}
 
 export class GroupMemory {
   readonly kinds: KindsFile;
@@ -30,7 +37,7 @@ export class GroupMemory {
   readonly #lossPath: string;
   readonly #decided: Map<string, LogEnd>;
   readonly #stopped: Map<string, Contradiction>;
-  readonly #diverged: Map<string, { readonly index: LogIndex; readonly digest: string }>;
+  readonly #diverged: Map<string, WrittenCheckpoint>;
 
   /** Throws `DATA_CORRUPT` if the list of stopped groups can't be read, and after `noteLoss`. */
   constructor(dataFolder: string) {
@@ -39,12 +46,14 @@ export class GroupMemory {
     this.#decidedPath = join(dataFolder, decidedFile);
     this.#stoppedPath = join(dataFolder, stoppedFile);
     this.#divergedPath = join(dataFolder, divergedFile);
-    this.#decided = readOrEmpty(this.#decidedPath);
-    this.#diverged = readOrEmpty(this.#divergedPath);
+    this.#decided = readDecided(dataFolder);
+    this.#diverged = readDiverged(dataFolder);
     this.kinds = new KindsFile(dataFolder);
     this.repairs = new RepairsFile(dataFolder);
     const stopped = existsSync(this.#stoppedPath) ? readJsonFile(this.#stoppedPath, "list of groups") : {};
     this.#stopped = new Map(Object.entries(stopped as Record<string, Contradiction>));
+    for (const why of this.#stopped.values())
+      if (!hasIndex((why as Contradiction | null)?.decided)) throw corrupt(this.#stoppedPath, undefined);
   }
 
   of(group: GroupName): Remembered {
@@ -96,6 +105,19 @@ export class GroupMemory {
   }
 }
 
+function readDecided(dataFolder: string): Map<string, LogEnd> {
+  return readOrEmpty<LogEnd>(join(dataFolder, decidedFile), hasIndex);
+}
+
+function readDiverged(dataFolder: string): Map<string, WrittenCheckpoint> {
+  const isSound = (own: WrittenCheckpoint): boolean => hasIndex(own) && typeof own.digest === "string";
+  return readOrEmpty(join(dataFolder, divergedFile), isSound);
+}
+
+function hasIndex(place: { readonly index: LogIndex } | undefined): boolean {
+  return Number.isSafeInteger(place?.index);
+}
+
 /** Throws `DATA_CORRUPT` after {@link GroupMemory.noteLoss}. */
 export function refuseAfterLoss(dataFolder: string): void {
   const path = join(dataFolder, lossFile);
@@ -107,14 +129,22 @@ export function refuseAfterLoss(dataFolder: string): void {
   );
 }
 
-/** By group: an entry that its log must have. */
-export function decidedEnds(dataFolder: string): ReadonlyMap<string, LogEnd> {
-  return readOrEmpty(join(dataFolder, decidedFile));
+/** A sentence for each group whose log has lost its end. `lastOf`: the last entry of a group in the journal. */
+export function lostEnds(
+  dataFolder: string,
+  lastOf: (group: string) => number | undefined,
+): readonly string[] {
+  return [...readDecided(dataFolder)].flatMap(([group, { index }]) => {
+    const last = lastOf(group) ?? 0;
+    return last < index
+      ? [`The journal has ${group} up to entry ${count(last)}, but it had entries up to ${count(index)}.`]
+      : [];
+  });
 }
 
 /** The groups whose state differed from their leader's when the agent last ran. */
 export function divergedGroups(dataFolder: string): readonly string[] {
-  return [...readOrEmpty(join(dataFolder, divergedFile)).keys()];
+  return [...readDiverged(dataFolder).keys()];
 }
 
 /** Called when an operator has chosen this agent's history as the valid one. */

@@ -24,7 +24,9 @@ export class KindsFile {
 
   constructor(dataFolder: string) {
     this.#path = join(dataFolder, "kinds.json");
-    this.#groups = readOrEmpty(this.#path);
+    this.#groups = readOrEmpty<Kinds>(this.#path, (kinds) =>
+      Object.values(kinds).every((kind) => kind === null || typeof kind === "string"),
+    );
   }
 
   /** Empty machines for the group's states of built-in kinds. Undefined if the group was never recorded. */

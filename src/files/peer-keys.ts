@@ -236,7 +236,7 @@ function readPeers(path: string): Peers {
 
 /**
  * A group's members in the newest configuration that one of these data folders has recorded. Undefined if none has; then the
- * group may still have its founders. Throws `DATA_CORRUPT` and `DATA_VERSION`.
+ * group may still have its founders. Skips damaged files: the other agents can go on. Throws `DATA_VERSION`.
  */
 export function membersAfterChanges(
   dataFolders: readonly string[],
@@ -261,8 +261,20 @@ export function refusedPeers(dataFolder: string, keys: ReadonlyMap<AgentId, Uint
   return [...keys.keys()].filter((id) => known.objection(id, keys.get(id)) !== undefined);
 }
 
+/** Throws `DATA_CORRUPT` and `DATA_VERSION`, as the agent's start would. */
+export function checkPeersFile(dataFolder: string): void {
+  readPeers(join(dataFolder, fileName));
+}
+
 function newestKnown(dataFolders: readonly string[], group: string): KnownGroup | undefined {
-  const known = dataFolders.flatMap((path) => readPeers(join(path, fileName)).groups.get(group) ?? []);
+  const known = dataFolders.flatMap((path) => {
+    try {
+      return readPeers(join(path, fileName)).groups.get(group) ?? [];
+    } catch (error) {
+      if ((error as QuorateError).code === "DATA_CORRUPT") return [];
+      throw error;
+    }
+  });
   return known.toSorted((a, b) => b.index - a.index)[0];
 }
 

@@ -37,7 +37,7 @@ export function applyRemembered(
     throw notDone(
       "DATA_CORRUPT",
       `The journal ends at entry ${last}, but it had entries up to ${decided.index}.`,
-      "Put the latest journal back, if you have it. Otherwise restore a backup, or accept the loss with `quorate recover`.",
+      "Replace the whole folder with a complete copy of its last state. Otherwise restore a backup, or accept the loss with `quorate recover`.",
     );
   state.contradiction = contradiction;
   const known = contradiction?.decided ?? decided;

@@ -184,6 +184,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
   test("R5: of a single agent is found if it was cut short, and only `recover` accepts the loss", async () => {
     await using place = new Workplace();
     await place.serve();
+    await place.json(["backup", "early"]);
     for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
     await place.stopServing();
     const data = ["--data", join(".quorate", "agent_1")];
@@ -192,7 +193,9 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
       const { code, stdout, stderr } = await place.run([...command, ...data]);
       expect([code, stdout + stderr]).toEqual([1, expect.stringMatching(/journal .* entry \d+, but/)]);
     }
-    await place.json(["recover", "--force", ...data]);
+    const restore = ["restore", "early", "--data", "new", "--gates-from", ".quorate"];
+    for (const command of [restore, ["recover", ...data], ["recover", "--force", ...data]])
+      expect((await place.run(command)).stdout).toMatch(/journal .* entry \d+, but/);
     await place.json(["journal", "check"]);
     await place.serve();
     await place.json(["put", "again", "1"]);

@@ -17,7 +17,7 @@ import { pbftCodecWith } from "../../pbft/codec.ts";
 import { checksum, checksumRange } from "../../platform/checksum.ts";
 import { readIdentity, requireJournal, snapshotFolderOf } from "../../files/data-folder.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
-import { decidedEnds, refuseAfterLoss } from "../../files/group-memory.ts";
+import { lostEnds, refuseAfterLoss } from "../../files/group-memory.ts";
 import { NodeDisk } from "../../files/node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
 import { type AgentFolder, agentFoldersIn, isAgentFolder, readAgents } from "../cluster/cluster-folder.ts";
@@ -157,12 +157,9 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
 /** A journal that was cut short, or an older copy, has no damaged block. Other files of the folder show that entries are missing. */
 function requireEnds(folder: string, lastOf: ReadonlyMap<string, number>): void {
   refuseAfterLoss(folder);
-  for (const [group, { index }] of decidedEnds(folder)) {
-    const last = lastOf.get(group) ?? 0;
-    if (last >= index) continue;
-    const what = `The journal has ${group} up to entry ${count(last)}, but it had entries up to ${count(index)}.`;
-    throw notDone("DATA_CORRUPT", what, `Put the latest journal back, or ${runIt}`);
-  }
+  const [loss] = lostEnds(folder, (group) => lastOf.get(group));
+  const hint = `Replace the whole folder with a complete copy of its last state, or ${runIt} ${withPbft}`;
+  if (loss !== undefined) throw notDone("DATA_CORRUPT", loss, hint);
 }
 
 /**

@@ -6,7 +6,7 @@ import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import { readIdentity } from "../../files/data-folder.ts";
-import { divergedGroups } from "../../files/group-memory.ts";
+import { divergedGroups, lostEnds } from "../../files/group-memory.ts";
 import { refusedPeers } from "../../files/peer-keys.ts";
 import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../../files/recover.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
@@ -68,19 +68,18 @@ also the other survivors: quorate init --join, quorate members add.`,
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
     const answers = await unlessInterrupted(context.interrupts, askMembers(options, survivor));
-    const { others, unsound, canDecide } = answers;
+    const { others, canDecide } = answers;
     const unasked = [...answers.unasked.keys()];
     const start = agentCommandFor(options.data, survivor);
     const diverged = divergedGroups(options.data);
+    const losses = lostEnds(options.data, (name) => lastEntryOf(survivor, name));
     if (options.force !== true) {
       const { agent, groups } = survivor;
       context.result({ agent, groups: groups.map(jsonOf), others, unasked, diverged, changed: false }, [
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
+        ...losses,
         ...divergedLines(diverged, "Prefer another survivor, or a backup."),
-        ...others.map(
-          ({ id, address }) =>
-            `${id} answers, at ${address}: it ${unsound.includes(id) ? "takes no part, and may be damaged or new" : "is not lost"}`,
-        ),
+        ...answerLines(answers),
         ...doubtLines(survivor, answers, "Give valid keys with --keys."),
         "Nothing was changed.",
         ...(canDecide ? [startInstead(start)] : adviceIfLost),
@@ -95,6 +94,7 @@ also the other survivors: quorate init --join, quorate members add.`,
     const facts = { agent, cluster, groups: groups.map(jsonOf), unmoved, unasked, diverged, changed: true };
     context.result(facts, [
       ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
+      ...losses,
       ...divergedLines(diverged, "It counts as right from now on: check it before you let clients in."),
       ...unmoved.map(
         (group) =>
@@ -144,6 +144,17 @@ const adviceIfLost = [
   "Use --force only if too many disks are lost for good, not if agents are just stopped or unreachable. Look at every survivor first:",
   "use the one whose last entry has the highest term, and of those the one with the longest log.",
 ] as const;
+
+function lastEntryOf({ groups }: Survivor, name: string): number | undefined {
+  return groups.find(({ group }) => group === name)?.before.last;
+}
+
+function answerLines({ others, unsound }: MemberAnswers): readonly string[] {
+  return others.map(
+    ({ id, address }) =>
+      `${id} answers, at ${address}: it ${unsound.includes(id) ? "takes no part, and may be damaged or new" : "is not lost"}`,
+  );
+}
 
 function divergedLines(groups: readonly string[], advice: string): readonly string[] {
   return groups.map(

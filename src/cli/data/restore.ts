@@ -11,7 +11,7 @@ import {
 } from "../../files/backup/backup-file.ts";
 import { addLaterActions } from "../../files/backup/later-state.ts";
 import { restoreInto } from "../../files/backup/restore.ts";
-import { divergedGroups } from "../../files/group-memory.ts";
+import { divergedGroups, lostEnds } from "../../files/group-memory.ts";
 import { KindsFile } from "../../files/kinds-file.ts";
 import { inspectSurvivor } from "../../files/recover.ts";
 import { requireVacant } from "../../files/new-folder.ts";
@@ -193,6 +193,9 @@ export async function backupToRestore(
     warnings.push(
       `The state in ${later} differed from its leader's, and may be wrong. If you can, repeat this with another agent's folder.`,
     );
+  if (later !== undefined)
+    for (const loss of lostEnds(later, (name) => (name === group ? backup.end.index : Infinity)))
+      warnings.push(`${loss} Actions and tasks that were settled in those would run again.`);
   if (later !== undefined && !isExact)
     warnings.push(
       `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,

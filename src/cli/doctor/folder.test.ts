@@ -11,14 +11,14 @@ import {
 } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../../test/support/child.ts";
 import { TestKeys } from "../../../test/support/keys.ts";
 import { temporaryFolder, until } from "../../../test/support/runtime.ts";
 import { AgentRuntime } from "../../agent/agent.ts";
 import { NodeDisk } from "../../files/node-disk.ts";
-import { createClusterFolder } from "../cluster/cluster-folder.ts";
+import { createClusterFolder, readClusterFolder } from "../cluster/cluster-folder.ts";
 import { localAgents } from "../cluster/free-ports.ts";
 import { makeMissingKeys } from "../keys/key-folder.ts";
 import { folderFindings, type FolderPlace } from "./folder.ts";
@@ -55,14 +55,18 @@ describe("an agent that does not run", () => {
     expect(readdirSync(place.dataFolder)).toEqual(before);
   });
 
-  test("a damaged list of groups to join", async () => {
-    writeFileSync(join(place.dataFolder, "joins.json"), "{");
-    expect(await found()).toEqual([
-      expect.stringMatching(/^problem: .*joins\.json.*DATA_CORRUPT/),
-      stopped(),
-    ]);
-    expect((await folderFindings(place, timeoutMs)).at(-1)?.toDo).toMatch(/^See the problem above first/);
-  });
+  test.each(["joins", "peers", "stopped"])(
+    "a damaged %s.json, which does not hide the other agents",
+    async (name) => {
+      writeFileSync(join(place.dataFolder, `${name}.json`), "{");
+      expect(readClusterFolder(dirname(place.dataFolder))).toHaveLength(2);
+      expect(await found()).toEqual([
+        expect.stringMatching(`^problem: .*${name}.json.*DATA_CORRUPT`),
+        stopped(),
+      ]);
+      expect((await folderFindings(place, timeoutMs)).at(-1)?.toDo).toMatch(/^See the problem above first/);
+    },
+  );
 
   test.runIf(process.platform !== "win32")("a key and a folder that other users can read", async () => {
     chmodSync(join(place.dataFolder, "key.pem"), 0o640);

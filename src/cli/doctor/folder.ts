@@ -8,7 +8,8 @@ import type { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { agentSocketName, findSocketPath, hasSocket } from "../../files/socket-path.ts";
 import { readIdentity, readKey } from "../../files/data-folder.ts";
-import { refuseAfterLoss } from "../../files/group-memory.ts";
+import { GroupMemory } from "../../files/group-memory.ts";
+import { checkPeersFile } from "../../files/peer-keys.ts";
 import { LockHolder } from "../../files/folder-lock.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import {
@@ -79,7 +80,8 @@ function checkParts(found: Findings, { dataFolder }: FolderPlace): boolean {
     const identity = readIdentity(dataFolder);
     readKey(dataFolder, identity);
     readGroupsToJoin(dataFolder, identity.cluster);
-    refuseAfterLoss(dataFolder);
+    checkPeersFile(dataFolder);
+    void new GroupMemory(dataFolder);
     const { file } = readAgentFolder(dataFolder);
     requireSameFounders(dataFolder, identity.agent, file);
     if (file.agents.some((agent) => agent.id === identity.agent)) {
