@@ -181,7 +181,7 @@ export class GroupHub implements GroupObserver {
     return this.#problem;
   }
 
-  /** The last entry that is applied and durable here, so no crash loses it. Undefined if it is only in a snapshot. */
+  /** The last entry that is applied and, except with PBFT, durable here. Undefined if it is only in a snapshot. */
   decidedEnd(): LogEnd | undefined {
     const index = Math.min(this.appliedIndex, this.#hosted?.status().durable ?? 0);
     const found = index > 0 ? this.#hosted?.entries(logIndex(index), 1) : undefined;

@@ -81,6 +81,7 @@ function checkParts(found: Findings, { dataFolder }: FolderPlace): boolean {
     readKey(dataFolder, identity);
     readGroupsToJoin(dataFolder, identity.cluster);
     checkPeersFile(dataFolder);
+    // It only reads, and throws as the agent's start would.
     void new GroupMemory(dataFolder);
     const { file } = readAgentFolder(dataFolder);
     requireSameFounders(dataFolder, identity.agent, file);
