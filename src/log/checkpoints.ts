@@ -6,7 +6,7 @@
  * The leader's state may be the wrong one. So a follower that reports sends its own digest back, and if a majority of the voters
  * has the same, that one counts, also against the leader (R108).
  */
-import { assert, equalBytes, limits, type LogIndex } from "../core/index.ts";
+import { assert, equalBytes, limits, majority, type LogIndex } from "../core/index.ts";
 import type { Checkpoint } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import type { LeaderState, LogState } from "./state.ts";
@@ -60,7 +60,7 @@ export function countCheckpoint(
     return other?.index === theirs.index && equalBytes(other.digest, theirs.digest);
   });
   // Not a quorum: a flexible one may be smaller, so two digests could have one each.
-  if (2 * agreeing.length <= voters.length) return;
+  if (agreeing.length < majority(voters.length)) return;
   leading.majorityCheckpoint = theirs;
   if (own !== undefined) compare(state, own, theirs);
 }

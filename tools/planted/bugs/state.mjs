@@ -125,7 +125,7 @@ export const stateBugs = [
     pitfall: 18,
     bug: "half of the voters outvote a leader's state",
     file: "src/log/checkpoints.ts",
-    text: "2 * agreeing.length <= voters.length",
+    text: "agreeing.length < majority(voters.length)",
     becomes: "2 * agreeing.length < voters.length",
     unseen: "an alarm about other bugs",
     test: "src/log/cluster/checkpoints.test.ts",
