@@ -173,10 +173,12 @@ function boundsOf(records: Iterable<Uint8Array>): { snapshot: LogIndex | undefin
   for (const bytes of records) {
     fitting ??= codecs.find((codec) => unlessMalformed(() => codec.decodeRecord(bytes)));
     const record = unlessMalformed(() => fitting?.decodeRecord(bytes));
-    if (record?.kind === "base")
-      snapshot = record.snapshot && ("content" in record ? record.content : record).index;
     if (record?.kind === "entries") last = Math.max(last, record.run.last);
-    else if (record?.kind === "base" && "index" in record) last = Math.max(last, record.index);
+    else if (record?.kind === "base") {
+      const { index } = "content" in record ? record.content : record;
+      snapshot = record.snapshot && index;
+      last = Math.max(last, index);
+    }
   }
   return { snapshot, last: fitting === codecs[1] ? Infinity : last };
 }

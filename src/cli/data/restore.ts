@@ -189,18 +189,7 @@ export async function backupToRestore(
     return later === undefined ? read : addLaterActions(read, later, recorded() ?? stockMachines());
   });
   const warnings = [...missingDecisions(backup, gatesFrom)];
-  if (later !== undefined && divergedGroups(later).includes(group))
-    warnings.push(
-      `The state in ${later} differed from its leader's, and may be wrong. If you can, repeat this with another agent's folder.`,
-    );
-  if (later !== undefined)
-    for (const loss of lostEnds(later, (name) => (name === group ? backup.end.index : Infinity)))
-      warnings.push(`${loss} Actions and tasks that were settled in those would run again.`);
-  if (later !== undefined && !isExact)
-    warnings.push(
-      `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
-      "If it has other gates or queues, start its program there once with this version, and repeat this.",
-    );
+  if (later !== undefined) warnings.push(...doubtsAbout(later, backup, isExact));
   const needsProgram =
     group !== groupDefault ||
     backup.lacked.length > 0 ||
@@ -215,6 +204,24 @@ export async function backupToRestore(
       restoreInto(dataFolder, backup, cluster, backupFollower(tell, context, id)),
     );
   return { report: backup.report, fill, warnings, needsProgram };
+}
+
+/** Why what was taken from the folder of `--gates-from` may be wrong or incomplete. `hasKinds`: it has a record of its kinds. */
+function doubtsAbout(later: string, { report, end }: ReadBackup, hasKinds: boolean): readonly string[] {
+  const { group } = report.snapshot;
+  const doubts: string[] = [];
+  if (divergedGroups(later).includes(group))
+    doubts.push(
+      `The state in ${later} differed from its leader's, and may be wrong. If you can, repeat this with another agent's folder.`,
+    );
+  for (const loss of lostEnds(later, (name) => (name === group ? end.index : Infinity)))
+    doubts.push(`${loss} Actions and tasks that were settled in those would run again.`);
+  if (!hasKinds)
+    doubts.push(
+      `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
+      "If it has other gates or queues, start its program there once with this version, and repeat this.",
+    );
+  return doubts;
 }
 
 /** The data folder with the most recent log, of the agents in `folder` or of the single agent there. */
