@@ -6,6 +6,11 @@ import { closedBeforeTls } from "../../net/dial.ts";
 import { clusterFindings } from "./cluster-checks.ts";
 import { elsewhere, issuesIn, running, silent, unreached } from "./test-views.ts";
 
+test("one answering agent does not show that the agents reach each other", () => {
+  const findings = clusterFindings([running("a"), silent("b"), silent("c")]);
+  expect(findings.map(({ what }) => what)).not.toContain("they reach each other");
+});
+
 test("healthy agents", () => {
   const findings = clusterFindings([running("a"), running("b"), running("c")]);
   expect(issuesIn(findings)).toEqual([]);

@@ -234,7 +234,7 @@ function findBrokenLinks(found: Findings, running: readonly AgentView[], skipped
       .filter((link) => !link.up && here.has(id) && here.has(link.id) && id < link.id)
       .map((link) => `${id} and ${link.id}`),
   );
-  if (broken.length + skipped.size === 0) found.fine("they reach each other");
+  if (here.size > 1 && broken.length + skipped.size === 0) found.fine("they reach each other");
   for (const pair of broken) {
     found.problem(
       `no link between ${pair}`,

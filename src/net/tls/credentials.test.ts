@@ -31,6 +31,15 @@ describe("a file of keys", () => {
     expect(Math.round((endsAtMs - Date.now()) / (24 * 60 * 60 * 1000))).toBe(40);
   });
 
+  test("of an agent is flawed without the authority that issued it, and that of a client is not", async () => {
+    const keys = await TestKeys.make("a");
+    const { certificate } = await Authority.make();
+    const flawOf = (path: string): string | undefined =>
+      new Credentials(rewrite(path, (parts) => [...parts.slice(0, 2), certificate])).flaw?.message;
+    expect(flawOf(join(keys.folder, "a.pem"))).toContain("has issued its certificate");
+    expect(flawOf(await keys.add("ann", { isAgent: false }))).toBeUndefined();
+  });
+
   test.each(["Doe, Ann", '#1 "a+b" <c>; ', String.raw`corp\,ann`])(
     "has the name %s without escapes",
     async (name) => {

@@ -38,9 +38,8 @@ interface LoadedKeys {
   readonly startsAtMs: number;
   readonly endsAtMs: number;
   readonly endsWithAuthority: boolean;
-  readonly mayDial: boolean;
-  /** An authority in the file has issued the certificate. */
-  readonly hasIssuer: boolean;
+  /** Why agents refuse the certificate on any day. */
+  readonly flaw: QuorateError | undefined;
   readonly widest: string | undefined;
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
@@ -107,8 +106,8 @@ export class Credentials {
 
   /** Why agents refuse these keys now, apart from their expiry. */
   get flaw(): QuorateError | undefined {
-    if (!this.#held.mayDial) return notForClients(this.path);
-    return this.#held.startsAtMs > Date.now() ? notValidYet(this.path, this.#held) : undefined;
+    const { flaw, startsAtMs } = this.#held;
+    return flaw ?? (startsAtMs > Date.now() ? notValidYet(this.path, this.#held) : undefined);
   }
 
   /** The highest trusted authority that signed another one in the file, by name. It admits everything below it. */
@@ -166,15 +165,10 @@ export class Credentials {
         this.#rereadAtMs = held.startsAtMs;
         throw notValidYet(this.path, held);
       }
-      if (!held.mayDial && this.#held.mayDial && this.daysLeft > 0) {
+      if (held.flaw !== undefined && this.#held.flaw === undefined && this.daysLeft > 0) {
         // They still serve clients, which expired keys don't.
         this.#rereadAtMs = this.endsAtMs;
-        throw notForClients(this.path);
-      }
-      // The other agents trust the same authorities as we do, so they would refuse us.
-      if (isAgent && !held.hasIssuer && this.#held.hasIssuer && this.daysLeft > 0) {
-        this.#rereadAtMs = this.endsAtMs;
-        throw badOption(`No authority in ${this.path} has issued its certificate.`, "Add that authority.");
+        throw held.flaw;
       }
       this.#held = held;
     } catch (error) {
@@ -264,10 +258,17 @@ function notValidYet(path: string, { startsAtMs }: LoadedKeys): QuorateError {
   );
 }
 
-function notForClients(path: string): QuorateError {
+function flawOf(path: string, own: X509Certificate, hasIssuer: boolean): QuorateError | undefined {
+  if (!isFor(own, clientUse))
+    return badOption(
+      `The certificate in ${path} lacks the extended key usage "client", so no agent lets it in.`,
+      'Get one with "server" and "client" for an agent, or with "client" alone for a client.',
+    );
+  // Agents all trust the same authorities. A client needs only that of the agents.
+  if (hasIssuer || !partyOf(own).isAgent) return undefined;
   return badOption(
-    `The certificate in ${path} lacks the extended key usage "client", so no agent lets it in.`,
-    'Get one with "server" and "client" for an agent, or with "client" alone for a client.',
+    `No authority in ${path} has issued its certificate.`,
+    "Add that authority on every agent, or get a certificate from one that they trust.",
   );
 }
 
@@ -356,8 +357,7 @@ function read(path: string): LoadedKeys {
     startsAtMs: Math.max(Date.parse(own.validFrom), firstStartOf(issuers)),
     endsAtMs: Math.min(ownEndMs, issuersEndMs),
     endsWithAuthority: issuersEndMs <= ownEndMs,
-    mayDial: isFor(own, clientUse),
-    hasIssuer: issuers.length > 0,
+    flaw: flawOf(path, own, issuers.length > 0),
     widest: widestOf(believed),
     options,
     context: contextOf(path, options),
@@ -400,8 +400,7 @@ function readTrust(path: string): LoadedKeys {
     startsAtMs: firstStartOf(authorities),
     endsAtMs: lastEndOf(authorities),
     endsWithAuthority: true,
-    mayDial: true,
-    hasIssuer: false,
+    flaw: undefined,
     widest: undefined,
     options,
     context: contextOf(path, options),
