@@ -1,6 +1,6 @@
 /**
- * Anti-entropy: two agents find the ledgers in which they differ, and send each other what is missing. It starts when a
- * ping shows another hash of all versions. No step keeps any state: if a message is lost, the next ping starts over.
+ * Anti-entropy: two agents find the ledgers in which they differ, and send each other what is missing. It starts when an agent
+ * joins, or a ping shows another hash of all versions. No step keeps any state: if a message is lost, the next ping starts over.
  */
 import { limits, type Address, type Prng } from "../core/index.ts";
 import { deltaBytes, encodeGossip } from "./codec.ts";
@@ -21,7 +21,7 @@ export class AntiEntropy {
     this.#random = random;
   }
 
-  /** The peer has another hash than we have. */
+  /** The peer may have another hash than we have. */
   begin(to: Address): void {
     this.#descend(to, [0]);
   }

@@ -84,6 +84,8 @@ export class Gossip implements Core<GossipProtocol> {
   #endAt: Micros = never;
   /** Since this agent began to leave, these peers have confirmed its ledger up to that sequence. */
   readonly #handedOver = new Map<AgentId, number>();
+  /** It started without members, and no peer has sent them yet. */
+  #isNew: boolean;
 
   constructor(options: GossipOptions, now: Micros) {
     this.#options = options;
@@ -104,6 +106,7 @@ export class Gossip implements Core<GossipProtocol> {
       sender,
     });
     for (const card of options.known ?? []) if (card.member !== self) this.membership.roster.set(card);
+    this.#isNew = this.membership.roster.count === 0;
     this.values = new Values({
       self,
       random,
@@ -140,6 +143,11 @@ export class Gossip implements Core<GossipProtocol> {
     const { isLeaving, card, roster } = this.membership;
     if (this.#isHandingOver) return false;
     return isLeaving && (roster.thereCount === 0 || !this.#sender.isAbout(card.member));
+  }
+
+  /** A seed may be about to answer, so the members that this agent knows may be far from all. */
+  isJoining(now: Micros): boolean {
+    return this.#pushPull.isJoining(now);
   }
 
   /** It has written something, and knows nobody to give it to until a seed answers. */
@@ -281,6 +289,9 @@ export class Gossip implements Core<GossipProtocol> {
         }
         // The sender may be forgotten here: then the answer above did not mention it, so it has to be told.
         this.membership.sendAccusation(from, message.from.member);
+        // Don't wait for a ping: in a rolling restart, the peers that have the values leave next (G16).
+        if (this.#isNew) this.#antiEntropy.begin(from);
+        this.#isNew = false;
         return;
       case "compare":
         this.#antiEntropy.compare(from, message);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { agentId, encodeText, limits } from "../core/index.ts";
 import { Ledger } from "./ledger.ts";
-import { aCard, cardsOf, SteppedAgent } from "./test-members.ts";
+import { aCard, addressOf, cardsOf, SteppedAgent } from "./test-members.ts";
 import { gossipProfiles } from "./timings.ts";
 import { keyFor } from "./test-values.ts";
 
@@ -56,6 +56,13 @@ describe("an agent", () => {
     });
     agent.hear("n0", { kind: "deltas", deltas, wantsReceipt: true });
     expect(keysTold(agent)[0]).toHaveLength(known.length);
+  });
+
+  test("G16: asks for the values with its first exchange, without waiting for a ping", () => {
+    const agent = new SteppedAgent();
+    for (const peer of ["b", "c"])
+      agent.hear(peer, { kind: "exchange", from: aCard(peer), wantsAnswer: false, cards: [], doubts: [] });
+    expect(agent.said("compare").map(({ to }) => to)).toEqual([addressOf("b")]);
   });
 
   test("G10: with rumours but no peers wakes as rarely as without rumours", () => {

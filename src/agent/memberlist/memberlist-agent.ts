@@ -171,12 +171,18 @@ export class MemberlistAgent {
     return [self, ...membership.roster.all().map((state) => memberOf(cardOf(state), state.kind))];
   }
 
-  /** Resolves once the agent knows another member. Throws `CANNOT_CONNECT` after the timeout, but keeps trying. */
+  /**
+   * Resolves once the agent knows another member, and all seeds have answered or had their time: the first to answer may be as new as
+   * this agent. Throws `CANNOT_CONNECT` if it knows no member after the timeout, but keeps trying.
+   */
   async joined(timeoutMs = 10_000): Promise<void> {
-    if (await this.#host.until(({ membership }) => membership.thereCount > 1, timeoutMs)) return;
+    const { core } = this.#host;
+    const knowsOthers = (): boolean => core.membership.thereCount > 1;
+    await this.#host.until(() => knowsOthers() && !core.isJoining(systemClock.monotonic()), timeoutMs);
+    if (knowsOthers()) return;
     throw new QuorateError("CANNOT_CONNECT", "No member of the fleet has answered.", {
       outcome: "unknown",
-      hint: "Check the addresses, and that the fleet has the same label and keys. The agent keeps trying.",
+      hint: "Check the addresses, and that the fleet has the same label and keys. Only members named with letters, digits, dots, - and _ count. The agent keeps trying.",
     });
   }
 

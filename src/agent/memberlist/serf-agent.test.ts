@@ -63,6 +63,14 @@ describe("two agents", () => {
     await until(() => statusOf(first, "second") === "left", "the member has left");
   });
 
+  test("have joined only once each seed has had its time, since the silent one may know the fleet's clocks", async () => {
+    const first = await start("first");
+    const join = [first.address, `127.0.0.1:${await freePort()}`];
+    const startedAtMs = performance.now();
+    await (await start("second", { join })).joined();
+    expect(performance.now() - startedAtMs).toBeGreaterThan(1990);
+  });
+
   test("keep running if the user's functions throw", async () => {
     const logger = new Notes();
     const fail = (): never => {

@@ -114,7 +114,7 @@ export class SerfAgent {
     });
   }
 
-  /** Resolves once the agent knows another member. Throws `CANNOT_CONNECT` after the timeout, but keeps trying. */
+  /** Resolves once the agent knows another member, and all seeds have answered or had their time. Throws `CANNOT_CONNECT` after the timeout, but keeps trying. */
   async joined(timeoutMs?: number): Promise<void> {
     return this.#agent.joined(timeoutMs);
   }

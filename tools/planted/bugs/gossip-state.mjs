@@ -157,6 +157,16 @@ export const gossipStateBugs = [
     title: "pitfall 67: follows a clock that is slightly ahead, so that later writes are newer",
   },
   {
+    pitfall: 65,
+    bug: "a restarted agent gets the values only with a ping",
+    file: "src/gossip/gossip.ts",
+    text: "if (this.#isNew) this.#antiEntropy.begin(from);",
+    becomes: "",
+    unseen: "no check demands that a value outlives all agents that had it",
+    test: "src/gossip/sharing.test.ts",
+    title: "G16: asks for the values with its first exchange, without waiting for a ping",
+  },
+  {
     pitfall: 67,
     bug: "a clock that hears of an older stamp goes back to it",
     file: "src/gossip/hybrid-clock.ts",
