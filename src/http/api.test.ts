@@ -107,6 +107,19 @@ test("a client that waits under an Idempotency-Key gets the outcome of a motion"
   expect(await outcome()).toMatchObject({ outcome: { choice: "yes" } });
 });
 
+test("a client that waits for a motion does not get the outcome of another question", async () => {
+  const [path, motion] = ["/v1/motions/twice", { choices: ["yes", "no"], voters: ["ann"] }];
+  await agent.ask("PUT", path, { ...motion, question: "Go?" });
+  using waits = vi.spyOn(TableClient.prototype, "waitForNews");
+  waits.mockImplementationOnce(async () => {
+    await agent.ask("POST", `${path}/close`);
+    await agent.ask("DELETE", path);
+    await agent.ask("PUT", path, { ...motion, question: "Stay?" });
+    await agent.ask("POST", `${path}/cast?as=ann`, { ballot: { choice: "yes" } });
+  });
+  expect(await agent.ask("GET", `${path}/outcome?wait=1min`)).toMatchObject({ status: 404 });
+});
+
 test("a client that waits for a motion looks again at its deadline", async () => {
   using waits = vi.spyOn(TableClient.prototype, "waitForNews");
   const motion = { question: "Go?", choices: ["yes", "no"], voters: ["ann"], closesInMs: 100 };

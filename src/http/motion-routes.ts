@@ -1,7 +1,13 @@
 /** Motions: questions that people and programs decide by vote. */
 import * as v from "valibot";
 
-import { type ChoiceMotion, msUntilClosed, type NumberMotion } from "../faces/votes/motion-face.ts";
+import {
+  atOneMotion,
+  type ChoiceMotion,
+  forgetLater,
+  msUntilClosed,
+  type NumberMotion,
+} from "../faces/votes/motion-face.ts";
 import { motionTopic, type MotionState } from "../state/index.ts";
 import { askUntil, checkedCall } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
@@ -148,7 +154,10 @@ export const motionRoutes: readonly Route[] = [
       const found = await askUntil(
         table,
         motionTopic(name, "closed"),
-        async () => table.commandToRead<MotionState | null>("look", { name }, checkedCall(request)),
+        atOneMotion(
+          async () => table.commandToRead<MotionState | null>("look", { name }, checkedCall(request)),
+          () => new HttpError("NOT_FOUND", `The motion ${name} was deleted during this wait.`, forgetLater),
+        ),
         msUntilClosed,
         request.query.wait ?? 0,
         request.signal,

@@ -139,6 +139,26 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     expect(waiting.stderr).toContain("NO_SUCH_VOTE");
   });
 
+  test("a wait does not end with the outcome of another question under the same name", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    await place.json(["vote", "open", "go", "Go?", "--voters", "ann"]);
+    const waiting = place.start(["vote", "result", "go", "--wait", "1min", "--expect", "yes"]);
+    const log = async () => (await place.run(["log", "--all"])).stdout;
+    await expect.poll(log, { timeout: 20_000 }).toContain("look");
+    waiting.child.kill("SIGSTOP");
+    for (const step of [
+      "cast go no --as ann",
+      "forget go",
+      "open go Stay? --voters ann",
+      "cast go yes --as ann",
+    ])
+      await place.json(["vote", ...step.split(" ")]);
+    waiting.child.kill("SIGCONT");
+    expect(await waiting.exited).toBe(1);
+    expect(waiting.stderr).toContain("ARGUMENTS_DIFFER");
+  });
+
   test("a tie has exit code 1; numbers and rankings are counted, too", async () => {
     await using place = new Workplace();
     await place.serve();

@@ -2,7 +2,12 @@ import type { Command } from "commander";
 
 import { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import type { ChoiceMotion, MotionState, NumberMotion } from "../../faces/votes/motion-face.ts";
+import {
+  type ChoiceMotion,
+  forgetLater,
+  type MotionState,
+  type NumberMotion,
+} from "../../faces/votes/motion-face.ts";
 import { typedBallot } from "../../faces/votes/typed-ballot.ts";
 import type { CastAnswer } from "../../state/index.ts";
 import { type Ballot, type Outcome, placesOf, type Rule } from "../../voting/index.ts";
@@ -213,8 +218,7 @@ function castCommand(context: CommandContext): Command {
       if (placesOf(ballot).flat().includes(""))
         throw usageFailure("A choice is empty.", "Name a choice, or give --abstain.");
       // A prompt can stay open for hours. If the vote was replaced meanwhile, the ballot would count for the new question.
-      if (given.length === 0 && (await existing(group, name)).question !== motion.question)
-        throw refusal("ARGUMENTS_DIFFER", `${shownText(name)} asks another question by now.`, "Vote again.");
+      if (given.length === 0) await readAgain(group, motion, "Vote again.");
       const { motions } = group.log.state;
       const answer = await motions.cast(name, ballot, { ...group.call, reason: options.reason });
       if (answer.kind === "counted") {
@@ -283,7 +287,7 @@ function resultCommand(context: CommandContext): Command {
           if (code !== "TIMEOUT" && code !== "BAD_OPTION") throw error;
         }
       }
-      const motion = seen.outcome === undefined ? await existing(group, name) : seen;
+      const motion = seen.outcome === undefined ? await readAgain(group, seen, forgetLater) : seen;
       const { outcome } = motion;
       if (outcome === undefined)
         throw stillOpen(motion, wait > 1 ? "Give a longer --wait." : "Wait for it with --wait.");
@@ -362,6 +366,17 @@ async function existing({ log, call }: OpenLog, name: string): Promise<MotionSta
   const motion = await log.state.motions.get(name, call);
   if (motion !== undefined) return motion;
   throw refusal("NO_SUCH_VOTE", `There is no vote ${shownText(name)}.`, "See: quorate vote");
+}
+
+/** Refuses a vote that has replaced the one that we saw. */
+async function readAgain(
+  group: OpenLog,
+  { name, question }: MotionState,
+  hint: string,
+): Promise<MotionState> {
+  const motion = await existing(group, name);
+  if (motion.question === question) return motion;
+  throw refusal("ARGUMENTS_DIFFER", `${shownText(name)} asks another question by now.`, hint);
 }
 
 function recordCommand(context: CommandContext): Command {

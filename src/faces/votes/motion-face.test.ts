@@ -64,6 +64,23 @@ describe("a motion", () => {
     expect(await during(100, motions.get("merge:17"))).toMatchObject({ outcome: { kind: "undecided" } });
   });
 
+  it("does not give a waiting caller the outcome of another question under its name", async () => {
+    const { join, during } = world();
+    const [ann, bob] = [join("ann").motions, join("bob").motions];
+    const alone = { ...motion, voters: ["ann"] };
+    await during(100, ann.open("merge", alone));
+    const waited = bob.outcome("merge").catch((error: unknown) => error);
+    await during(100, bob.get("merge"));
+    const steps = [
+      ann.cast("merge", { choice: "reject" }),
+      ann.forget("merge"),
+      ann.open("merge", { ...alone, question: "Merge 18?" }),
+      ann.cast("merge", { choice: "merge" }),
+    ];
+    await during(100, Promise.all(steps));
+    expect(await during(100, waited)).toMatchObject({ code: "BAD_OPTION", message: /was forgotten/ });
+  });
+
   it("is not changed by an aborted wait for its outcome", async () => {
     const { join, during } = world();
     const [ann, ending] = [join("ann"), new AbortController()];

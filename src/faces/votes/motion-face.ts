@@ -34,7 +34,7 @@ import {
 } from "../options.ts";
 import { abortable, leftOn, type OrLeft } from "../stream.ts";
 import { askInTurns } from "../shared-wait.ts";
-import { mayHaveExpired, TableClient, type Details } from "../table-client.ts";
+import { mayHaveExpired, TableClient, type Details, type IndexedAnswer } from "../table-client.ts";
 import type { SignAnswer } from "../../state/motions.ts";
 import { ballotContent } from "../../state/signed-ballots.ts";
 import { fetchFile, sendNumbered } from "../signed-calls.ts";
@@ -98,7 +98,7 @@ export interface MotionFace {
     ballot: Ballot,
     call?: Call & { readonly reason?: string | undefined },
   ): Promise<CastAnswer>;
-  /** Waits until the motion closes: at its deadline, or once no missing ballot can change the outcome. */
+  /** Waits until the motion closes: at its deadline, or once no missing ballot can change the outcome. Rejects if it is forgotten first. */
   outcome(name: string, call?: Call): Promise<Outcome>;
   /** Closes a motion early. Resolves to false if it is closed already. */
   close(name: string, call?: Call): Promise<boolean>;
@@ -239,9 +239,12 @@ async function awaitOutcome(
 ): Promise<Outcome> {
   const { requestId: _, ...options } = checkWait(call);
   const claim = new Claim(table, name, { ...options, ttlMs: clockTickMs });
-  const look = claim.acrossClusters(
-    async () => claim.ask<StoredMotion | null>("look", {}),
-    (last, next) => next === null || (next.outcome === undefined && next.question === last?.question),
+  const look = atOneMotion(
+    claim.acrossClusters(
+      async () => claim.ask<StoredMotion | null>("look", {}),
+      (last, next) => next === null || (next.outcome === undefined && next.question === last?.question),
+    ),
+    () => badOption(`The motion ${shown(name)} was forgotten while this call waited.`, forgetLater),
   );
   const { answer } = await askInTurns(claim, motionTopic(name, "closed"), look, msUntilClosed).catch(
     (error: unknown) => {
@@ -250,6 +253,21 @@ async function awaitOutcome(
   );
   if (answer?.outcome === undefined) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
   return answer.outcome;
+}
+
+export const forgetLater = "Forget a motion only after all callers have its outcome.";
+
+type Look = () => Promise<IndexedAnswer<StoredMotion | null>>;
+
+/** Wraps the looks of one wait, so that it can't end with the outcome of another question under the same name. */
+export function atOneMotion(look: Look, whenGone: () => Error): Look {
+  let question: string | undefined;
+  return async () => {
+    const sent = await look();
+    question ??= sent.answer?.question;
+    if (sent.answer?.question !== question) throw whenGone();
+    return sent;
+  };
 }
 
 /** When to look again at the latest. Undefined if there is no open motion. */
