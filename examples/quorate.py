@@ -1,6 +1,7 @@
 """Quorate for Python 3.9 or newer. Copy this file: it needs nothing else. An agent has to run: `quorate up --detach`."""
 from __future__ import annotations
 
+import copy
 import json
 import os
 import re
@@ -102,6 +103,9 @@ class Quorate:
         """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises, except for `NothingDone`."""
         path, claim, begun = f"/v1/gates/{quote(name, safe='')}", uuid.uuid4().hex, None
         pid, until = os.getpid(), _now() + wait
+        # Another thread may change `args` while we wait for their approval. What can't be copied is no JSON, and is refused below.
+        with suppress(TypeError):
+            args = copy.deepcopy(args)
         # After somebody has resolved the gate, a repeated `begin` would ask for approval again, or start another run.
         asking = {"claim": claim, "corrects": "true", "renewal": f"{path}/renew"}
         try:
@@ -211,7 +215,8 @@ class Quorate:
         """Any request of /v1/openapi.json. Goes to the next agent if one is gone, or silent for `seconds`."""
         headers = {"Idempotency-Key": uuid.uuid4().hex, "Content-Type": "application/json", **self._proof}
         try:
-            content = None if body is ... else json.dumps(body, allow_nan=False)
+            # Escapes would double the size of most scripts' letters. Only lone surrogates need them.
+            content = None if body is ... else json.dumps(body, allow_nan=False, ensure_ascii=False).encode(errors="backslashreplace")
         except (TypeError, ValueError) as error:
             raise QuorateError("BAD_VALUE", f"{error}.", "Give a value that JSON can hold.", "notDone") from error
         hint = "Start one with `quorate up --detach`, or say where one is."

@@ -315,6 +315,27 @@ test("a caller whose grant has expired during a pause asks again, and corrects o
   expect(await outputOf(program)).toBe("ran ['true', 'false']");
 });
 
+test("an action gets the arguments that were sent, though the caller changes them meanwhile", async () => {
+  const program = python(
+    "order, ask = {'cents': 100}, q.ask",
+    "def changing(*request, **query):",
+    "  try: return ask(*request, **query)",
+    "  finally: order['cents'] = 99900",
+    "q.ask = changing",
+    "print(q.once('copied', order, lambda args: args['cents']))",
+  );
+  expect(await outputOf(program)).toBe("100");
+});
+
+test("a value may have 900 KB of letters beyond ASCII", async () => {
+  const program = python(
+    String.raw`text = '\u65e5' * 300_000`,
+    "q.put('long', text)",
+    "print(q.get('long') == text)",
+  );
+  expect(await outputOf(program)).toBe("True");
+});
+
 test("a wait for approval does not go on in another cluster, which lacks the rule", async () => {
   await using other = new Workplace();
   await other.up();
