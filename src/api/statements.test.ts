@@ -324,6 +324,18 @@ describe("a gate", () => {
     });
     expect(verdict).toMatchObject({ of: "receipt", result: "out", certified: { says: "clean" } });
   });
+
+  test("shows a denial in its receipt, also that of its caller", async () => {
+    const { ann, bot, keys } = await group();
+    await ann.gates.setRule({ gates: "release:*", says: "clean", policy: "1 of ann, bot" });
+    await ann.statements.affirm(about);
+    await bot.statements.deny(about, "a trojan");
+    const args = { sha256: about.subject.sha256 };
+    await bot.gates.once("release:1", args, () => "out");
+    expect(verifyCertificate(await ann.gates.receipt("release:1"), { keys, ...args })).toMatchObject({
+      certified: { stands: [{ stands: "affirms" }, { by: "bot", stands: "denies", reason: "a trojan" }] },
+    });
+  });
 });
 
 describe("a motion with signed ballots", () => {

@@ -101,7 +101,7 @@ export function judge(
   return { from: namesIn(rest), needed: fewestFor(rest), because: `still needs ${policyText(rest)}`, stands };
 }
 
-function standOf(verifierOf: VerifierOf, { by, signed, revoked }: StoredWord, timeMs: number): Stand {
+export function standOf(verifierOf: VerifierOf, { by, signed, revoked }: StoredWord, timeMs: number): Stand {
   const [first] = signed;
   if (first === undefined || signed.length > 1) return { by, stands: "contradicts" };
   const { subject: _subject, says: _says, verdict, ...more } = readStatement(contentOf(first.envelope));

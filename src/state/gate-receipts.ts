@@ -1,5 +1,5 @@
 /** Gates that run on statements instead of approvals, and the receipts that prove who allowed an action. */
-import { judge, type StoredWord, subjectOfArguments, type Verdict } from "../attestation/verdict.ts";
+import { judge, standOf, type StoredWord, subjectOfArguments, type Verdict } from "../attestation/verdict.ts";
 import { canonicalJson } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import { type Certified, find } from "./gate-rows.ts";
@@ -9,7 +9,7 @@ import type { Table, TableClock, TableContext } from "./table.ts";
 
 /**
  * Judges the statements as of this entry, so a revocation takes effect at once. Ignores the caller's own statement, and
- * unauthenticated ones from before the rule was set. Throws `MalformedError`.
+ * unauthenticated ones from before the rule was set, unless they deny: the receipt must show that. Throws `MalformedError`.
  */
 export function certify(
   table: Table,
@@ -20,8 +20,10 @@ export function certify(
 ): { readonly verdict: Verdict; readonly certified: Certified } {
   const question = { name: says, sha256: subjectOfArguments(args), policy };
   const words = (context.ask(statementsMachine, "words", question) ?? []) as readonly StoredWord[];
+  const counts = ({ by, unprovenAt = Infinity }: StoredWord): boolean =>
+    by !== caller && unprovenAt > ruleIndex;
   const statements = words.filter(
-    ({ by, unprovenAt = Number.POSITIVE_INFINITY }) => by !== caller && unprovenAt > ruleIndex,
+    (word) => counts(word) || standOf(table.verifierOf, word, context.time).stands === "denies",
   );
   const asOf = { index: context.index, timeMs: context.time };
   const verdict = judge(table.verifierOf, policy, statements, asOf.timeMs);

@@ -138,6 +138,8 @@ export function checkOutcome(outcome: unknown): { readonly receipt?: Json } {
 
 /** The fields of a request for approval: the approvers, how many are needed, and the arguments. */
 export function approvalOf({ approvers, needed }: Approval, args: Json): Details {
+  if (approvers.length === 0 && typeof needed === "number" && needed > 1)
+    throw badOption(`needed is ${needed}, but no approvers are named.`, "Name them, also if a rule does.");
   const neededMax = Math.max(approvers.length, 1);
   const count = checkWhole("needed", needed === undefined ? neededMax : needed, 1, neededMax);
   return approvers.length === 0 ? {} : { approvers, needed: count, args };
