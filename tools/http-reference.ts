@@ -36,7 +36,7 @@ const head = `# HTTP API
 
 Every request that an agent answers. [The guide](guides/http.md) shows how to begin; \`/v1/openapi.json\` has all types.
 
-- Bodies are JSON, sent with \`Content-Type: application/json\`. A name at the end of a path may have slashes; elsewhere write \`%2F\`.
+- Bodies are JSON, sent with \`Content-Type: application/json\`. A name at the end of a path may have slashes; elsewhere write \`%2F\`. Do that also if the name ends like another route, as \`pr/outcome\` does.
 - \`Authorization: Bearer TOKEN\` proves [a name and a role](guides/access.md).
 - \`Idempotency-Key\` makes a repeated request count once, at any agent. All clients share the keys, so make them random. Requests that acquire a lease, an area or a gate ignore it: repeat those with the same \`claim\`.
   So do those for shared values, members, transfers, new tokens, logins and hooks.
@@ -47,7 +47,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
   An id of the log is an index and a mark of its cluster, like \`12-5f3a09c1\`; \`from\` takes it, too. That of another cluster gets 410 (\`COMPACTED\`).
   A bare index can't be checked like that. An id beyond the log gets 400, or a \`problem\` once the group has a leader.
   Shared values that resume at another agent, or after its restart, begin with an event \`reset\`: drop the values that you have.
-- Time alone wakes no stream and no request with \`from\`: an expiry or a deadline shows with the next command, or when \`wait\` is over.
+- Time alone wakes no stream and no request with \`from\`: an expiry shows when \`wait\` is over. That of a lease or an area also shows with the next command for it.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
 - For shared values, the default of \`?group\` is \`shared\`.
 - A field with \`?\` may be absent. In a body, \`null\` does not stand for absent.

@@ -32,7 +32,7 @@ export const agentRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/readyz",
-    does: "Readiness check: returns 200 if the agent is a member of each of its groups, answers for them, and knows their leaders.",
+    does: "Readiness check: returns 200 if the agent is a member of each of its groups, answers for them, knows their leaders, and has replayed its log.",
     answer: v.object({ agent: v.string(), groups: v.array(v.string()) }),
     run: async ({ agent }) => {
       const failed = agent.failedGroups.join(", ");
@@ -49,7 +49,14 @@ export const agentRoutes: readonly Route[] = [
         const hub = agent.hub(name);
         if (hub === undefined) return;
         checkMember(agent, hub);
-        if (!hasLeader(hub.status())) waiting.push(name);
+        const status = hub.status();
+        if (!hasLeader(status)) waiting.push(name);
+        else if (status!.applied < Math.min(status!.committed, hub.lastBefore))
+          throw notDone(
+            "NOT_READY",
+            `Agent ${agent.id} still replays the log of ${name}.`,
+            "Ask again soon.",
+          );
       });
       if (waiting.length > 0)
         throw notDone(

@@ -87,6 +87,16 @@ test("a group that an error has ended has no leader here, until it is opened aga
   expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 200 });
 });
 
+test("an agent is not ready while it replays its log, and stays ready if it lags later", async () => {
+  const hub = agent.runtime.hub("main")!;
+  const status = vi.spyOn(hub, "status").mockReturnValue({ ...hub.status()!, committed: 9, applied: 4 });
+  const lastBefore = vi.spyOn(hub, "lastBefore", "get").mockReturnValue(5);
+  onTestFinished(() => [status, lastBefore].forEach((spy) => spy.mockRestore()));
+  expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 503, code: "NOT_READY" });
+  lastBefore.mockReturnValue(4);
+  expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 200 });
+});
+
 test.each(["/metrics", "/readyz"])("%s lets other work run between many groups", async (path) => {
   let hasYielded = false;
   setImmediate(() => (hasYielded = true));
