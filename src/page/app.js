@@ -203,7 +203,10 @@ set({});
 const noticeMs = 8000;
 let shown = { notice: "", sinceMs: 0 };
 for (;;) {
+  // While the agent hangs, nothing else would draw the banner about old data.
+  const redraw = setInterval(() => set({}), refreshMs);
   await refresh();
+  clearInterval(redraw);
   if (shown.notice !== state.notice) shown = { notice: state.notice, sinceMs: Date.now() };
   else if (state.notice !== "" && Date.now() - shown.sinceMs > noticeMs) set({ notice: "" });
   await new Promise((resolve) => {

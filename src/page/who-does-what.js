@@ -7,7 +7,10 @@ import { post, state } from "./store.js";
 
 /** @param {import("./store.js").Overview} overview */
 export function whoDoesWhat({ activity }) {
-  const nothing = state.search === "" ? "Nobody works on anything." : "Nothing fits your search.";
+  const nothing =
+    state.search === ""
+      ? "Nobody works on anything."
+      : "Nothing fits your search. It leaves out tasks that are ready or delayed.";
   return html`<section aria-labelledby="who">
     <h2 id="who">Who does what</h2>
     ${list(activity, activityRow) ?? html`<p class="faint">${nothing}</p>`}

@@ -495,7 +495,7 @@ test.each<[string, AgentView]>([
 ])("a needed voter that %s is neither late nor to be started", (_, view) => {
   const findings = groupFindings("main", [running("a", { status: { members: ["a", "b"] } }), view]);
   expect(findings.find(({ what }) => what.endsWith("missing: b"))?.toDo).toBe(
-    "They run: see the other findings about them.",
+    "They run: find out why they don't answer or take part.",
   );
 });
 

@@ -8,7 +8,7 @@ import type { Findings } from "./findings.ts";
 import { type AgentView, agentsReaching, isRunning, type KnownLeader, mayRunUnseen } from "./query-agents.ts";
 import { namesakesOfKind } from "./namesakes.ts";
 
-const theyRun = "They run: see the other findings about them";
+const theyRun = "They run: find out why they don't answer or take part";
 
 /** For agents that answer and host a group, but give no status of it. A member that waits for its repair has none. */
 export const whyNoStatus =
