@@ -129,6 +129,12 @@ export function asGiven(value: unknown): unknown {
   return value;
 }
 
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- only the caller knows its type
+export function checkFunction<Given>(value: unknown, name: string): Given {
+  if (typeof value === "function") return value as Given;
+  throw badOption(`${name} is ${shown(value)}.`, "Give a function.");
+}
+
 /** The name of the first option that was given; undefined if none was. */
 export function firstGiven(checked: object): string | undefined {
   return Object.entries(checked).find(([, value]) => value !== undefined)?.[0];

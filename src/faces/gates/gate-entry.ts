@@ -50,6 +50,10 @@ export function entering<Sent extends IndexedAnswer<EnterAnswer>>(
     }
     // Only our first request may replace other arguments. A later one would undo the correction of another caller.
     details = { ...details, corrects: false };
+    // The request may be forgotten while we wait. We then ask the same approvers again, or the action would run unapproved.
+    const waitsFor = sent.answer.kind === "asking" ? sent.answer.approvals : undefined;
+    if (waitsFor !== undefined && waitsFor.rule === undefined)
+      details = { ...details, approvers: waitsFor.from, needed: waitsFor.needed, args };
     return sent as Sent & IndexedAnswer<Answer>;
   };
 }

@@ -289,6 +289,30 @@ describe("an action behind a gate", () => {
     await expect(during(300, aborted)).rejects.toMatchObject({ code: "ABORTED" });
   });
 
+  it("asks the approvers again if its request is forgotten, although this caller has named none", async () => {
+    const { small, join, during, done, action } = world();
+    const [ann, bob, eve] = [join("ann"), join("bob"), join("eve")];
+    await during(100, ann.gates.once("pay", 5, action(ann, 1), { approvers: ["eve"], whenAsked: "return" }));
+    const waiting = bob.gates.once("pay", 5, action(bob, 1));
+    await small.pass(100);
+    expect(await during(100, eve.gates.forget("pay"))).toBe(true);
+    await small.pass(5000);
+    expect(done).toEqual([]);
+    await during(100, eve.gates.approve("pay", 5));
+    expect(await during(100, waiting)).toMatchObject({ kind: "ran" });
+  });
+
+  it("gives the receipt that `look` has found, even after the call's timeout", async () => {
+    const { join, during } = world();
+    const ann = join("ann");
+    const fail = async (): Promise<string> => Promise.reject(new Error("no answer"));
+    await expect(during(100, ann.gates.once("pay", 5, fail))).rejects.toThrow("no answer");
+    const look = async (): Promise<{ ran: string }> =>
+      new Promise((resolve) => void ann.clock.after(2000, () => resolve({ ran: "paid" })));
+    const outcome = await during(3000, ann.gates.once("pay", 5, fail, { look, timeoutMs: 1000 }));
+    expect(outcome).toEqual({ kind: "alreadyRan", receipt: "paid", by: "ann" });
+  });
+
   it("refuses other approvers than those of the first call", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];

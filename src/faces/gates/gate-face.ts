@@ -24,6 +24,7 @@ import {
   callChecks,
   checkCall,
   checker,
+  checkFunction,
   checkFrom,
   checkName,
   checkRead,
@@ -197,10 +198,7 @@ const checkGateOptions = checker("a gate", "{ timeoutMs: 30_000 }", {
     if (whenAsked === "wait" || whenAsked === "return") return whenAsked;
     throw badOption(`whenAsked is ${shown(whenAsked)}.`, 'Give "wait" or "return".');
   }),
-  look: optional((look) => {
-    if (typeof look === "function") return look as NonNullable<GateOptions["look"]>;
-    throw badOption(`look is ${shown(look)}.`, "Give a function.");
-  }),
+  look: optional(checkFunction<NonNullable<GateOptions["look"]>>),
 } satisfies Checks<AskingOptions>);
 
 const checkApprove = writeChecker("an approval", "{ timeoutMs: 30_000 }", {
@@ -341,7 +339,10 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
       case "inDoubt": {
         const found = (await look?.(args)) ?? "unknown";
         if (found === "unknown") return answer;
-        await resolve(table, name, answer.token, found, { signal });
+        const isResolved = await resolve(table, name, answer.token, found, { signal });
+        // Don't ask again: `look` may have used up the call's time.
+        if (isResolved && found !== "notRun")
+          return { kind: "alreadyRan", receipt: checkedJson(found.ran) as never, by: answer.by };
         break;
       }
       case "asking": {
