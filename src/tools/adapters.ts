@@ -1,5 +1,5 @@
 /** Finds and wraps a tool's function in each framework. Goes by the tool's shape, so that no framework is a dependency. */
-import { badOption, isRecord, thrownMessage } from "../core/arguments.ts";
+import { badOption, isPlain, isRecord, thrownMessage } from "../core/arguments.ts";
 
 /** Runs `act` for this input, or answers without it. `signal` aborts when the framework cancels the call. */
 export type Guard = (
@@ -59,8 +59,11 @@ function adviceOf(error: unknown): string | undefined {
 function guardedMethod(tool: object, name: string, guard: Guard): Method {
   const method = Reflect.get(tool, name) as Method;
   const run = method.bind(tool);
-  const direct: Method = async (input, ...more) =>
-    guard(input, signalIn(more), async () => resultOf(await run(input, ...more)));
+  const direct: Method = async (given, ...more) => {
+    // The caller may change its object while we wait for the gate.
+    const input = copyOf(given);
+    return guard(input, signalIn(more), async () => resultOf(await run(input, ...more)));
+  };
   const byText: Method = async (context, text, ...more) => {
     let hasThrown = false;
     try {
@@ -80,6 +83,16 @@ function guardedMethod(tool: object, name: string, guard: Guard): Method {
   };
   // `@openai/agents` names a tool after its function by default.
   return Object.defineProperty(name === "invoke" ? byText : direct, "name", { value: method.name });
+}
+
+/** Copies arrays and plain objects. Unlike `structuredClone`, it keeps functions and instances of classes as they are. */
+function copyOf(value: unknown, copies = new Map<object, object>()): unknown {
+  if (typeof value !== "object" || value === null || !(Array.isArray(value) || isPlain(value))) return value;
+  if (copies.has(value)) return copies.get(value);
+  const copy = Array.isArray(value) ? [...(value as unknown[])] : { ...value };
+  copies.set(value, copy);
+  for (const [key, part] of Object.entries(copy)) Reflect.set(copy, key, copyOf(part, copies));
+  return copy;
 }
 
 /** `ai` calls it `abortSignal`, Strands `cancelSignal`, the others `signal`. */

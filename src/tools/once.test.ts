@@ -46,6 +46,35 @@ test("other arguments are refused, also if `bind` is asynchronous", async () => 
   await expect(pay.execute(999)).rejects.toThrow("other arguments, and that call may have taken effect");
 });
 
+test("a tool runs with its input as it was at the call", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const input = { orders: [{ id: 0 }], at: new Date(0) };
+  const tool = { execute: async ({ orders, at }: typeof input) => [orders[0]!.id, at === input.at] };
+  const key = ({ orders }: typeof input): string => `pay:${orders[0]!.id}`;
+  const pay = once(tool, { key, gates: group.state.gates });
+  const calls = [1, 2].map(async (id) => pay.execute(Object.assign(input.orders[0]!, { id }) && input));
+  expect(await Promise.all(calls)).toEqual([
+    [1, true],
+    [2, true],
+  ]);
+});
+
+test.each([{ approvers: ["ann"] }, { bind: ["cents"] }, { look: true }])("%j is refused at once", (more) => {
+  const options = { key: () => "pay", ...more } as never;
+  expect(() => once({ execute: () => {} }, options)).toThrow(Object.keys(more)[0]);
+});
+
+test("if `bind` finds none of its inner fields, all arguments count", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const bind = ({ amount }: { amount?: number }): object => ({ pay: { amount } });
+  const pay = once(
+    { execute: async (input: object) => input },
+    { key: () => "pay", bind, gates: group.state.gates },
+  );
+  await pay.execute({ cents: 1 });
+  await expect(pay.execute({ cents: 2 })).rejects.toThrow("other arguments");
+});
+
 test("if `bind` finds none of its fields, all arguments count", async () => {
   await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
   type Input = { readonly amount: number; readonly cents?: number };

@@ -5,6 +5,7 @@ import { assert } from "../core/assert.ts";
 import { QuorateError } from "../core/errors.ts";
 import { checkOutcome, hashOf } from "../faces/gates/gate-entry.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
+import { asGiven, checker, checkFunction, type Checks, optional } from "../faces/options.ts";
 import type { Json } from "../state/index.ts";
 import { adviceFor, guarded, NotRun } from "./adapters.ts";
 
@@ -23,6 +24,16 @@ export interface OnceOptions<Input> {
   readonly gates?: GateFace | undefined;
 }
 
+const like = "{ key: ({ order }) => `refund:${order}` }";
+
+/** An option that we ignored could be one that guards the tool, like `approvers`. */
+const checkOptions = checker("once", like, {
+  key: asGiven,
+  bind: optional(checkFunction),
+  look: optional(checkFunction),
+  gates: asGiven,
+} satisfies Checks<OnceOptions<never>>);
+
 /**
  * A copy of a tool of `ai`, `langchain` or `@openai/agents` that runs at most once per key, in all processes. Later calls get the first
  * result after a JSON round trip. If the tool throws or its process dies, later calls fail, and tell the model to ask a person.
@@ -30,10 +41,8 @@ export interface OnceOptions<Input> {
 // oxlint-disable-next-line typescript/no-explicit-any -- each framework has its own types for a tool's input
 export function once<Tool extends object, Input = any>(tool: Tool, options: OnceOptions<Input>): Tool {
   if (!isRecord(options) || typeof options.key !== "function")
-    throw badOption(
-      "once needs a function key.",
-      "For example: once(tool, { key: ({ order }) => `refund:${order}` })",
-    );
+    throw badOption("once needs a function key.", `For example: once(tool, ${like})`);
+  checkOptions(options);
   return guarded(tool, async (input, signal, act) => {
     let hasBegun = false;
     const begin = (): Promise<unknown> => {
@@ -138,10 +147,16 @@ async function boundArguments<Input>(
 ): Promise<Json> {
   if (bind === undefined) return argumentsOf(name, input);
   const bound = await bind(input);
-  const values = typeof bound === "object" && bound !== null ? Object.values(bound) : [bound];
-  if (values.length === 0 || values.some((value) => value !== undefined)) return argumentsOf(name, bound);
+  const args = argumentsOf(name, bound);
+  if (!isAllUndefined(bound)) return args;
   // Its fields are missing, so all calls would count as the same. We store only a hash, because `bind` may leave out secrets.
   return { sha256: hashOf(argumentsOf(name, input)) };
+}
+
+function isAllUndefined(bound: unknown): boolean {
+  if (typeof bound !== "object" || bound === null) return bound === undefined;
+  const values = Object.values(bound);
+  return values.length > 0 && values.every(isAllUndefined);
 }
 
 /** JSON makes `{}` of every set and `null` of NaN: approvers would not see them, and different calls would count as the same. */
