@@ -162,7 +162,8 @@ class Quorate:
                 yield task
         except BaseException as error:
             delay = 1000 * 2 ** min(task["attempt"] - 1, 16)
-            self._give_back(pid, "POST", f"{path}/back", {**mine, "reason": repr(error)[:150], "delayMs": delay})
+            why = {"reason": repr(error)[:150], "delayMs": delay, "workerEnds": isinstance(error, KeyboardInterrupt)}
+            self._give_back(pid, "POST", f"{path}/back", {**mine, **why})
             raise
         try:
             self.ask("POST", f"{path}/done", mine)

@@ -217,6 +217,9 @@ export const queueRoutes: readonly Route[] = [
                 v.pipe(v.number(), v.description("How long to wait before the next attempt.")),
                 0,
               ),
+              workerEnds: v.optional(
+                v.pipe(v.boolean(), v.description("The worker stops: no failed attempt, and no delay.")),
+              ),
             })
           : heldTask,
       answer:

@@ -157,6 +157,17 @@ test("a lease whose time is over counts as lost, but is renewed until the agents
   expect(await outputOf(program)).toBe("[] True");
 });
 
+test("Ctrl-C uses up no attempt of a task", async () => {
+  const work = python(
+    "q.add('interrupted', 'ann')",
+    "try:",
+    "  with q.take('interrupted') as task: raise KeyboardInterrupt()",
+    "except KeyboardInterrupt: pass",
+    "with q.take('interrupted', wait=0) as task: print(task['value'])",
+  );
+  expect(await outputOf(work)).toBe("ann");
+});
+
 test("a task that fails is tried again", async () => {
   const work = python(
     "q.add('mail/letters', 'ann')",
