@@ -34,21 +34,30 @@ export class AreaLine {
   readonly #blockers = new Map<number, Place[]>();
   /** Holder → those that it waits for. */
   readonly #waitsFor = new Map<string, Set<string>>();
+  /** By the turn of each waiting request: the positions of all that it conflicts with. */
+  readonly #conflicts = new Map<number, readonly number[]>();
 
-  /** `requests` must be sorted by turn. */
-  constructor(requests: readonly AreaRequest[]) {
+  /** `requests` must be sorted by turn. `before`: the line of the same requests before a grant, which spares comparing their areas again. */
+  constructor(requests: readonly AreaRequest[], before?: AreaLine) {
     this.#requests = requests;
     const waiting = requests.filter(({ token }) => token === 0);
+    const rivalsOf = ({ turn }: Place): AreaRequest[] =>
+      this.#conflicts.get(turn)!.map((at) => requests[at]!);
     for (const request of waiting) {
+      const known = before && before.#conflicts.get(request.turn);
+      this.#conflicts.set(
+        request.turn,
+        known ?? [...requests.keys()].filter((at) => conflict(request, requests[at]!)),
+      );
       this.#blockers.set(request.turn, []);
-      for (const other of requests)
-        if (other.token > 0 && conflict(request, other)) this.#add(request, other);
+      for (const other of rivalsOf(request)) if (other.token > 0) this.#add(request, other);
     }
-    for (const [at, request] of waiting.entries()) {
+    for (const request of waiting) {
       const behind = this.#behind(request.holder);
-      for (const earlier of waiting.slice(0, at)) {
+      for (const other of rivalsOf(request)) {
+        const isEarlier = other.token === 0 && other.turn < request.turn;
         // Don't queue behind a request that waits for us: that would be a deadlock.
-        if (conflict(request, earlier) && !behind.has(earlier.holder)) this.#add(request, earlier);
+        if (isEarlier && !behind.has(other.holder)) this.#add(request, other);
       }
     }
   }

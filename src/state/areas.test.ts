@@ -217,6 +217,16 @@ describe("requests", () => {
   });
 });
 
+it("a release that lets many in compares their areas once, not after each grant", () => {
+  const areas = new Areas();
+  areas.take("ann", "src");
+  for (let at = 0; at < 40; at++) areas.take(`waiter${at}`, `src/${at}`);
+  using compare = vi.spyOn(String.prototype, "startsWith");
+  areas.leave("ann", "src");
+  expect(compare.mock.calls.length).toBeLessThan(4 * 40 * 40);
+  expect(areas.held).toHaveLength(40);
+});
+
 describe("random clients", () => {
   const step = fc.record({
     holder: fc.constantFrom("ann", "bob", "cyd", "dee"),

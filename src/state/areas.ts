@@ -157,9 +157,10 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
       table.notify(areaTopic(request.claim), { ...holderOf(request, context), ended: true });
     return false;
   });
+  let line: AreaLine | undefined;
   for (;;) {
-    const line = lineOf(table, requests);
-    const next = requests.find((request) => request.token === 0 && line.blockersOf(request).length === 0);
+    line = lineOf(table, requests, line);
+    const next = requests.find((request) => request.token === 0 && line!.blockersOf(request).length === 0);
     if (next === undefined) return requests;
     // It keeps its deadline as a waiter. If it is alive, it is notified and renews before then.
     const granted = grant(table, next, context);
@@ -170,8 +171,8 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
 const lines = new WeakMap<Table, AreaLine>();
 
 /** Cached: a new line compares each waiter with all other requests, and most commands only renew one. */
-function lineOf(table: Table, requests: readonly AreaRequest[]): AreaLine {
-  if (lines.get(table)?.isOf(requests) !== true) lines.set(table, new AreaLine(requests));
+function lineOf(table: Table, requests: readonly AreaRequest[], before?: AreaLine): AreaLine {
+  if (lines.get(table)?.isOf(requests) !== true) lines.set(table, new AreaLine(requests, before));
   return lines.get(table)!;
 }
 

@@ -20,14 +20,14 @@ export const areaBugs = [
   {
     ...inLine,
     bug: "a request for areas passes earlier ones",
-    text: "waiting.slice(0, at)",
-    becomes: "waiting.slice(0, 0)",
+    text: "other.turn < request.turn",
+    becomes: "false",
     title: "S41: wait behind an earlier one that overlaps, though their own areas are free",
   },
   {
     ...inLine,
     bug: "a request for areas waits behind one that waits for it",
-    text: " && !behind.has(earlier.holder)",
+    text: " && !behind.has(other.holder)",
     becomes: "",
     title: "S41: go before an earlier one that waits for their own client, also through another",
   },
