@@ -47,6 +47,7 @@ export class Claim {
   readonly table: TableClient;
   /** Infinity without a `timeoutMs`. */
   readonly #deadlineMs: number;
+  #isAnswered = false;
   /** Timeout of each request, if the call has no `timeoutMs`. */
   answerTimeoutMs: number = ordinaryCall.timeoutMs;
 
@@ -76,8 +77,9 @@ export class Claim {
     const askedAtMs = this.table.client.clock.passedMs();
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
-    const call = { timeoutMs, signal: this.signal, requestId: "" };
+    const call = { timeoutMs, signal: this.signal, requestId: "", isPoll: this.#isAnswered };
     const { answer, index } = await this.send<T>(command, details, call);
+    this.#isAnswered = true;
     this.answerTimeoutMs = silenceMsMax;
     return { answer, index, askedAtMs };
   }

@@ -26,6 +26,17 @@ function world() {
   return { small, join, during };
 }
 
+it("a wait in line does not move the start of its handle's next watch", async () => {
+  const { small, join, during } = world();
+  const [ann, bob] = [join("ann"), join("bob")];
+  await during(100, ann.leases.acquire("leader"));
+  void bob.leases.acquire("leader").catch(() => {});
+  await small.pass(1000);
+  const seen = bob.client.lastSeen.since(-Infinity);
+  await small.pass(10_000);
+  expect(bob.client.lastSeen.since(-Infinity)).toBe(seen);
+});
+
 /** A resource that refuses tokens lower than one it has seen. */
 class Resource {
   readonly writers: string[] = [];

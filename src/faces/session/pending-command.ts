@@ -3,6 +3,7 @@ import type { ByteWriter } from "../../core/bytes.ts";
 import type { ProgressState } from "../../core/decision.ts";
 import type { ErrorOutcome, QuorateError } from "../../core/errors.ts";
 import { requestIdOf } from "../call.ts";
+import type { CheckedCall } from "../options.ts";
 import { Waiter } from "../waiters.ts";
 import type { Burst } from "./backlog-timeout.ts";
 
@@ -75,6 +76,7 @@ export class PendingCommand extends Waiter {
   isRepeat = false;
   /** See `CheckedCall`. */
   overtakes = false;
+  isPoll = false;
   outlivesTimeout = false;
   /** Undefined if its deadline is fixed. */
   burst: Burst | undefined = undefined;
@@ -104,6 +106,12 @@ export class PendingCommand extends Waiter {
     this.byteLength = entry.length;
     this.requestId = requestId;
     this.signal = signal;
+  }
+
+  copyFlags({ overtakes, isPoll, outlivesTimeout }: CheckedCall): void {
+    this.overtakes = overtakes === true;
+    this.isPoll = isPoll === true;
+    this.outlivesTimeout = outlivesTimeout === true;
   }
 
   /** Certainly never appended: it was refused each time it was sent. */

@@ -338,8 +338,9 @@ export class SessionClient implements CommandOwner {
     this.#heardMs = this.#clock.nowMs();
     if (pending.isCharged) this.#budget.answeredMs = this.#heardMs;
     this.#budget.release(pending, this.#clock);
-    // The caller does not see renewals, so they must not move the start of its next watch.
-    if (answer.kind === "answered" && !pending.overtakes) this.#lastSeen.wrote(answer.index, this.#heardMs);
+    // The caller does not see renewals and polls, so they must not move the start of its next watch.
+    if (answer.kind === "answered" && !pending.overtakes && !pending.isPoll)
+      this.#lastSeen.wrote(answer.index, this.#heardMs);
     if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
     this.#wasInterrupted = false;
     if (this.#window.isEmpty) this.#offer();
@@ -389,8 +390,7 @@ export class SessionClient implements CommandOwner {
       throw unansweredError("OVERLOADED", outcome, askedFor);
     const pending = new PendingCommand(this, command, entry, requestId, signal);
     pending.isRepeat = isRepeat;
-    pending.overtakes = call.overtakes === true;
-    pending.outlivesTimeout = call.outlivesTimeout === true;
+    pending.copyFlags(call);
     if (call.isInBackground !== true) {
       pending.deadlineMs = nowMs + timeoutMs;
       this.#waiters.add(pending, nowMs);
