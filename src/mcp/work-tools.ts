@@ -30,6 +30,8 @@ const areas = v.pipe(
   v.array(text("A file or folder from the project's root, or a name like db:migrations", 1024)),
   v.maxLength(limits.areasPerRequestMax),
 );
+/** As in `src/a.ts:10-20`, which stands for the whole file. */
+const lineNumbers = /(?::\d+(?:-\d+)?)+$/;
 const queue = v.optional(text("The list of tasks"), "tasks");
 
 function firstOf(lines: readonly string[]): readonly string[] {
@@ -43,7 +45,11 @@ function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
       const area = typed.startsWith("file:///") ? fileURLToPath(typed) : typed;
       // Leave patterns to `checkAreas`, which explains why it refuses them. `C:\…` is a path, not a name.
       const isName = area.includes("*") || (!isPath(area) && !isAbsolute(area));
-      const path = isName ? area : /^(?:~[/\\]|$)/.test(area.trim()) ? undefined : tree.areaOf(area.trim());
+      const path = isName
+        ? area
+        : /^(?:~[/\\]|$)/.test(area.trim())
+          ? undefined
+          : tree.areaOf(area.trim().replace(lineNumbers, ""));
       if (path !== undefined) return path;
       throw badOption(
         `"${area}" is outside the project, empty or too long.`,
