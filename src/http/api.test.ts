@@ -129,6 +129,16 @@ test("a client that waits for a motion looks again at its deadline", async () =>
   expect(waits.mock.calls.filter((call) => call[2].timeoutMs >= clockTickMs)).toEqual([]);
 });
 
+test.each(["if-match", "if-none-match"])(
+  "a write with %s is refused, not done without its condition",
+  async (name) => {
+    expect(await agent.ask("PUT", "/v1/map/conditional", 1, { [name]: "*" })).toMatchObject({ status: 400 });
+    expect(await agent.ask("GET", "/v1/map/conditional", undefined, { [name]: "*" })).toMatchObject({
+      status: 404,
+    });
+  },
+);
+
 test("an action runs once, and its receipt is kept", async () => {
   const begin = "/v1/gates/refund:1/begin?claim=";
   expect(await agent.ask("POST", `${begin}one`, { args: 5 })).toMatchObject({ kind: "run" });

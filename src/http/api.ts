@@ -76,6 +76,7 @@ export async function answer(
       route.method === "GET"
         ? undefined
         : checkedBody(route.body, await readBody(request, route.body === undefined));
+    checkUnconditional(request);
     const canWait = mayWait(route, request, query);
     if (mayHaveLeft(route, request, canWait)) await nextPoll();
     if (canWait && !closeOnHalfClose(response)) return;
@@ -158,6 +159,17 @@ function keyOf({ method, ignoresKey }: Route, key: unknown): string | undefined 
   return key === undefined || ignoresKey || method === "GET"
     ? undefined
     : checkRequestId("Idempotency-Key", key);
+}
+
+/** If we ignored such a header, the request would overwrite what its sender meant to keep. */
+function checkUnconditional({ method, headers }: IncomingMessage): void {
+  if (
+    method === "GET" ||
+    method === "HEAD" ||
+    (headers["if-match"] ?? headers["if-none-match"]) === undefined
+  )
+    return;
+  throw badOption("If-Match and If-None-Match are not supported.", "For a key of the map, give ?version=.");
 }
 
 function checkRole({ needs }: Route, { clientGuard }: AgentRuntime, client: ClientId): void {
