@@ -216,6 +216,7 @@ function unknownLeader(id: string): string {
 function whyNot(step: Exclude<MemberOrderStep, { readonly kind: "decided" }>): string | undefined {
   if (step.kind === "tooOld") return "their program is too old";
   if (step.kind === "denied") return "they don't know it as an agent";
+  if (step.kind === "takenBack") return "another change of members has undone its own";
   const { refusal } = step;
   // `#findLeader` reports a missing leader.
   if (refusal === undefined || refusal.kind === "busy" || refusal.kind === "notLeader") return undefined;

@@ -71,6 +71,36 @@ describe("changeMembers", () => {
     expect(other.status().members).not.toContain(id);
   });
 
+  const planned = { term: 1, last: 5, members: ["a"], learners: ["d", "e"], next: ["a", "d"] };
+
+  test("does not wait for the plan of other members", async () => {
+    const { gateway, log } = faked();
+    gateway.currentStatus = planned as never;
+    const call = log.changeMembers({ e: "learner" });
+    gateway.orders.shift()!.done({ kind: "accepted" });
+    await Promise.resolve();
+    gateway.orders.shift()!.done({ kind: "accepted" });
+    await expect(call).resolves.toBeUndefined();
+  });
+
+  test.each([
+    ["ends if a later change takes its plan back", 1, "REJECTED", 0],
+    ["orders again if an election drops its plan", 2, "TIMEOUT", 1],
+  ])("%s", async (_, term, code, orders) => {
+    const { gateway, clock, log } = faked();
+    gateway.currentStatus = planned as never;
+    const ended = rejectionOf(log.changeMembers({ d: "voter" }, { timeoutMs: 20_000 }));
+    gateway.orders.shift()!.done({ kind: "accepted" });
+    let ordersMax = 0;
+    for (let ms = 0; ms <= 20_000; ms += 100) {
+      await Promise.resolve();
+      if (ms === 5000) gateway.currentStatus = { term, last: 6, members: ["a"], learners: [] } as never;
+      ordersMax = Math.max(ordersMax, gateway.orders.length);
+      clock.advance(100);
+    }
+    expect([await ended, ordersMax]).toMatchObject([{ code }, orders]);
+  });
+
   test("once the request may have reached a leader, no error says that nothing was done", async () => {
     const { gateway, clock, client, log } = faked();
     const ends = async (

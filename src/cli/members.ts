@@ -216,6 +216,7 @@ function changing<Given extends readonly unknown[]>(
       const ifRepeated = mayBeDone ? " If an earlier removal timed out, it has finished." : "";
       throw refusal("BAD_OPTION", what, `Its members are: ${known.join(", ")}.${ifRepeated}`);
     }
+    refuseHalfTakeBack(status, change.members);
     const again = Object.entries(addresses).filter(([id]) => known.includes(id));
     await Promise.all(again.map(async ([id, at]) => requireSameAgent(id, at, options)));
     const leftOut = await groupsLeftOut(
@@ -234,6 +235,23 @@ function changing<Given extends readonly unknown[]>(
     });
     show(options.group, await statusOf(group), context, { ...change, leftOut });
   });
+}
+
+/** A change builds on the plan before it. Without its newcomers, the rest of a `replace` would happen at once, and cost a voter. */
+function refuseHalfTakeBack(status: Status, roles: MemberRoles): void {
+  const members = membersIn(status);
+  const joining = members.filter(({ part }) => part === "joining");
+  const isDropped = ({ id }: Member): boolean => Object.hasOwn(roles, id) && roles[id] !== "voter";
+  if (joining.length === 0 || !joining.every(isDropped) || Object.values(roles).includes("voter")) return;
+  const leaving = members
+    .filter(({ id, part }) => part === "leaving" && !Object.hasOwn(roles, id))
+    .map(({ id }) => id);
+  if (leaving.length === 0) return;
+  throw refusal(
+    "BAD_OPTION",
+    `The same change takes the vote of ${leaving.join(", ")}, which would then happen at once.`,
+    `To take that back too, first run: quorate members promote ${leaving.join(" ")}. Otherwise name all of them here.`,
+  );
 }
 
 /** The leader asks only newcomers who they are. For a member it would accept any address, even that of another agent. */

@@ -1,6 +1,9 @@
 /**
  * Follows a membership change to its end: orders it, polls the status until the change is complete, then orders it again. The
  * leader accepts that second, no-op order without writing anything, but only once its configuration is committed.
+ *
+ * We don't repeat the order while the status shows its plan, because that would undo a later change. An election may drop the plan:
+ * then we order it again.
  */
 import type { Refusal } from "../core/boundary.ts";
 import type { MemberChange } from "../core/members.ts";
@@ -13,6 +16,8 @@ export type MemberOrderStep =
   | { readonly kind: "decided"; readonly seen: GroupStatus }
   | { readonly kind: "again"; readonly refusal: Refusal | undefined }
   | { readonly kind: "denied"; readonly error: QuorateError }
+  /** A later change has undone it. Another attempt orders it anew. */
+  | { readonly kind: "takenBack" }
   | { readonly kind: "tooOld" };
 
 export class MemberOrder {
@@ -26,6 +31,8 @@ export class MemberOrder {
   readonly #change: MemberChange;
   /** The status of an agent in whose log the change is complete. */
   #completeStatus: GroupStatus | undefined;
+  /** The last status, if it showed the change as planned or complete. */
+  #plannedStatus: GroupStatus | undefined;
   /** Our agent has been a member. Without that, we could not tell a removed agent from one that has yet to join. */
   #wasMember = false;
   #cancel: Cancel | undefined;
@@ -46,7 +53,8 @@ export class MemberOrder {
     // No leader takes orders from a removed agent. But that agent has seen the end of the change committed.
     const seen = this.#wasMember && isMember === false ? this.#gateway.status() : undefined;
     if (seen !== undefined && isDone(seen, this.#change)) done({ kind: "decided", seen });
-    else this.#order(done);
+    else if (this.#plannedStatus === undefined) this.#order(done);
+    else this.#check(done);
     return () => this.#cancel?.();
   }
 
@@ -60,7 +68,7 @@ export class MemberOrder {
         else this.#check(done);
         return;
       }
-      this.#completeStatus = undefined;
+      this.#completeStatus = this.#plannedStatus = undefined;
       if (result.kind === "lost" && result.denied !== undefined)
         return done({ kind: "denied", error: result.denied });
       if (result.kind === "lost") this.#wasLost = true;
@@ -71,21 +79,36 @@ export class MemberOrder {
 
   #check(done: (step: MemberOrderStep) => void): void {
     this.#cancel = this.#gateway.refreshStatus((result) => {
-      const isComplete = result.kind === "status" && isDone(result.status, this.#change);
-      this.#completeStatus = isComplete ? result.status : undefined;
-      if (isComplete) this.#order(done);
+      const [before, status] = [this.#plannedStatus, result.kind === "status" ? result.status : undefined];
+      this.#plannedStatus = status && isPlanned(status, this.#change) ? status : undefined;
+      this.#completeStatus = status && isDone(status, this.#change) ? status : undefined;
+      const isLater = before && status?.term === before.term && status.last > before.last;
+      if (this.#completeStatus !== undefined) this.#order(done);
+      else if (isLater && this.#plannedStatus === undefined) done({ kind: "takenBack" });
       else done({ kind: "again", refusal: undefined });
     });
   }
 }
 
-/** No change is in progress, and each member has the requested role. Of several steps for one member, the last counts. */
-function isDone(status: GroupStatus, { steps }: MemberChange): boolean {
-  if (status.outgoing !== undefined || status.next !== undefined) return false;
+/** Each member has the requested role, and keeps it. A plan for other members may still wait. */
+function isDone(status: GroupStatus, change: MemberChange): boolean {
+  return (
+    status.outgoing === undefined &&
+    isPlanned(status, change) &&
+    hasRoles(status.members, status.learners, change)
+  );
+}
+
+function isPlanned({ members, next = members, learners }: GroupStatus, change: MemberChange): boolean {
+  return hasRoles(next, learners, change);
+}
+
+/** Of several steps for one member, the last counts. */
+function hasRoles(voters: readonly string[], learners: readonly string[], { steps }: MemberChange): boolean {
   const wanted = new Map(steps.map(({ id, kind }) => [id, kind]));
   return [...wanted].every(([id, kind]) => {
-    const isVoter = status.members.includes(id);
-    const isLearner = status.learners.includes(id);
+    const isVoter = voters.includes(id);
+    const isLearner = learners.includes(id);
     if (kind === "voter") return isVoter;
     return kind === "learner" ? isLearner && !isVoter : !isVoter && !isLearner;
   });

@@ -88,6 +88,7 @@ export function changeMembers(
     return order.attempt((step) => {
       if (step.kind === "decided") attempt.succeed();
       else if (step.kind === "denied") attempt.fail(step.error);
+      else if (step.kind === "takenBack") attempt.fail(takenBackError());
       else if (step.kind === "tooOld") attempt.fail(tooOldError("leader", "to change members"));
       else if (step.refusal?.kind === "badChange") attempt.fail(faultError(step.refusal.fault));
       else attempt.again(step.refusal);
@@ -118,11 +119,18 @@ function faultError(fault: MemberFault): QuorateError {
   return badOption(...faults[fault]);
 }
 
+function takenBackError(): QuorateError {
+  return new QuorateError("REJECTED", "A later change of members has taken this one back.", {
+    outcome: "unknown",
+    hint: "Parts of it may have taken effect. See `quorate members` before you ask again.",
+  });
+}
+
 function lateError(refusal: Refusal | undefined, { isAccepted, mayHaveBegun }: MemberOrder): QuorateError {
   if (isAccepted) {
     return new QuorateError("TIMEOUT", "The change of members has begun but is not finished yet.", {
       outcome: "unknown",
-      hint: "It goes on by itself once the newcomers run, can be reached and have caught up. Ask again to wait for it, or name them `removed` to take it back.",
+      hint: "It goes on by itself once the newcomers run, can be reached and have caught up. Ask again to wait for it. To take it back, name the newcomers `removed`, and those that were to leave `voter`.",
     });
   }
   if (mayHaveBegun) return unansweredError("TIMEOUT", "unknown");
