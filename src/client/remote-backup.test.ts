@@ -29,6 +29,21 @@ async function slowBackup(signal: AbortSignal) {
   return { pieces, send: () => asked.shift()!({ bytes: emptyBytes, checksum: 0 }) };
 }
 
+test("an agent that does not answer leaves time for the next", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const ask = (...values: [string, string, unknown, (answer: object) => void]): void =>
+    values[3]({ kind: "opened", snapshot: { index: 7 } });
+  vi.spyOn(ClientPool.prototype, "watch").mockImplementation((target, watcher) => {
+    if (target.endsWith(":2")) watcher.opened({ ask } as unknown as ClientLink);
+    return () => {};
+  });
+  const { signal } = new AbortController();
+  const agents = ["127.0.0.1:1", "127.0.0.1:2"];
+  const opening = RemoteBackup.open({ agents, group: "main", at: "local", timeoutMs: 60_000, signal });
+  await vi.advanceTimersByTimeAsync(15_000);
+  expect((await opening).snapshot.index).toBe(7);
+});
+
 test("each piece has 30 s from the one before, since it waits behind that on a slow link", async () => {
   const { pieces, send } = await slowBackup(new AbortController().signal);
   for (let count = 0; count < 3; count++) {

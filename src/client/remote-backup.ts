@@ -11,7 +11,7 @@ import { unreachableAgent } from "../net/dial.ts";
 import type { BackupAnswer, ReadAt } from "../net/requests.ts";
 import { endsWithin } from "../platform/ends-within.ts";
 import { controllerUnder } from "../platform/signals.ts";
-import { answerTimer } from "../platform/timer.ts";
+import { answerTimer, type Timer } from "../platform/timer.ts";
 import { abortedError } from "../files/backup/progress.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 import { deniedError } from "../net/gateway.ts";
@@ -64,11 +64,13 @@ export class RemoteBackup {
     const ends = endsWithin(options.signal, options.timeoutMs);
     let why: QuorateError | undefined;
     while (!ends.aborted) {
-      for (const agent of options.agents) {
+      for (const [at, agent] of options.agents.entries()) {
         if (ends.aborted) break;
+        // An agent that hangs must leave time for the others.
+        const connectMs = at < options.agents.length - 1 ? options.timeoutMs / 4 : undefined;
         try {
           // oxlint-disable-next-line no-await-in-loop -- one is enough
-          return await RemoteBackup.#openAt(agent, options, ends);
+          return await RemoteBackup.#openAt(agent, options, ends, connectMs);
         } catch (error) {
           const { code } = error as QuorateError;
           // Prefer an agent's own error to a failure to connect to another.
@@ -90,6 +92,7 @@ export class RemoteBackup {
     agent: string,
     { group, at, cluster, listedBy, credentials, token, name: self = "quorate-backup" }: RemoteBackupOptions,
     ends: AbortSignal,
+    connectMs: number | undefined,
   ): Promise<RemoteBackup> {
     const name = groupName(group);
     const pool = new ClientPool({
@@ -104,7 +107,7 @@ export class RemoteBackup {
     const stop = (): void => pool.close();
     ends.addEventListener("abort", stop);
     try {
-      const link = await linkTo(pool, agent);
+      const link = await linkTo(pool, agent, connectMs);
       const answer = await askedOf(link, agent, name, at);
       if (answer.kind !== "opened") throw notOpened(agent, name, answer);
       return new RemoteBackup(agent, pool, link, { ...answer.snapshot, group: name });
@@ -165,10 +168,13 @@ export class RemoteBackup {
   }
 }
 
-async function linkTo(pool: ClientPool, agent: string): Promise<ClientLink> {
-  return new Promise((resolve, reject) => {
+async function linkTo(pool: ClientPool, agent: string, withinMs: number | undefined): Promise<ClientLink> {
+  let timer: Timer | undefined;
+  return new Promise<ClientLink>((resolve, reject) => {
+    if (withinMs !== undefined)
+      timer = answerTimer(withinMs, () => reject(unreachableAgent(agent, `no answer within ${withinMs} ms`)));
     pool.watch(agent, { opened: resolve, lost: reject });
-  });
+  }).finally(() => timer?.clear());
 }
 
 async function askedOf(link: ClientLink, agent: string, group: GroupName, at: ReadAt): Promise<BackupAnswer> {

@@ -43,6 +43,32 @@ const voters = ({ members }: Listed): string[] =>
     .toSorted();
 
 describe("quorate members", { timeout: 120_000 }, () => {
+  test("taking back a replace keeps the old member, and a local backup skips one that was removed", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "3");
+    const { agents } = JSON.parse(readFileSync(".quorate/agent_1/cluster.json", "utf8")) as {
+      agents: { address: string }[];
+    };
+    const { address, agent } = await joins(place, "d", agents[0]!.address);
+    await place.json(["members", "add", `d=${address}`, "--learner"]);
+    agent.child.kill("SIGKILL");
+    await agent.exited;
+    await place.json(["put", "key", "1"]);
+    const replacing = place.start(["members", "replace", "agent_1", `d=${address}`]);
+    await until(async () => voters(await list(place)).length === 2, "agent_1 is to leave");
+    replacing.child.kill("SIGKILL");
+    await replacing.exited;
+    expect((await place.run(["members", "remove", "d"])).stderr).toContain("members promote agent_1");
+    await place.json(["members", "promote", "agent_1"]);
+    await place.json(["members", "remove", "d"]);
+    expect(voters(await list(place))).toHaveLength(3);
+
+    await place.json(["members", "remove", "agent_1"]);
+    const { version } = await place.json(["put", "key", "2"]);
+    const { index } = await place.json(["backup", "local.snapshot", "--local"]);
+    expect(index).toBeGreaterThanOrEqual(version as number);
+  });
+
   test("one member grows to three while it decides; its leader leaves, a dead one is replaced", async () => {
     await using place = new Workplace();
     const first = await freeAddress();

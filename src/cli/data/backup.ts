@@ -13,9 +13,10 @@ import { atActiveReplica } from "../agents/in-database.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { type ConnectionOptions, fileName, newCommand, wholeNumber, withConnection } from "../options.ts";
-import { reachOf } from "../places.ts";
+import { agentPlaces, reachOf, runningPlaces } from "../places.ts";
 import { withProgress, backupFollower } from "../terminal/progress.ts";
-import { queryFirst } from "../../client/diagnosis/query-agents.ts";
+import type { AgentPlace } from "../../client/diagnosis/agent-place.ts";
+import { answerMsMax, queryAgents, queryFirst } from "../../client/diagnosis/query-agents.ts";
 import { byteSize, count } from "../../platform/numbers.ts";
 import { standardKinds } from "../../state/machines.ts";
 import { tokenOfEnvironment } from "../../net/token.ts";
@@ -63,7 +64,13 @@ export function backupCommand(context: CommandContext): Command {
 /** Rejects if no agent answers, or if the group uses pbft. */
 async function sourceOf(options: BackupOptions, context: CommandContext): Promise<Source> {
   const { group, timeout: timeoutMs } = options;
-  const reach = reachOf(await atActiveReplica(options, context.interrupts));
+  const where = await atActiveReplica(options, context.interrupts);
+  const places = runningPlaces(agentPlaces(where));
+  const mayChoose = options.local === true && options.agent.length === 0 && places.length > 1;
+  const reach = reachOf(
+    where,
+    mayChoose ? await unlessInterrupted(context.interrupts, newestFirst(places, group)) : places,
+  );
   const { report, status } = await unlessInterrupted(context.interrupts, queryFirst(reach, group, timeoutMs));
   refuseWithPbft("backup", status?.mechanism);
   return {
@@ -91,6 +98,14 @@ async function sourceOf(options: BackupOptions, context: CommandContext): Promis
         return taken;
       }),
   };
+}
+
+/** The first agent may lag, or have been removed long ago. */
+async function newestFirst(places: readonly AgentPlace[], group: string): Promise<readonly AgentPlace[]> {
+  const views = await queryAgents(places, answerMsMax, { group });
+  const appliedAt = ({ id }: AgentPlace): number =>
+    views.find((view) => view.id === id)?.groups.get(group)?.applied ?? -1;
+  return places.toSorted((a, b) => appliedAt(b) - appliedAt(a));
 }
 
 function intervalMs(text: string): number {
