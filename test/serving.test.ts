@@ -62,6 +62,13 @@ test("never two loads of one model, never more than an agent's memory, and all m
   );
 });
 
+test("a model that no agent lists is not placed", () => {
+  const { state, settle } = fleet();
+  const context = { proposer: "a", time: 1e12, index: 0, random: () => 0 };
+  commands.renew(state, { life: "1", bytes: 20, models: ["z"] }, context);
+  expect(settle("a")).toBe("z");
+});
+
 test("a silent agent loses its tokens, unless the whole group was silent", () => {
   const { state, renewAs, settle } = fleet();
   settle("a", "b", "c");

@@ -43,7 +43,10 @@ export class Loader {
           .map(async (model) => placement.define({ name: model.name, bytes: model.bytes }, call)),
       );
     const askedAtMs = performance.now();
-    this.state = await placement.renew({ life: this.#life, bytes }, call);
+    this.state = await placement.renew(
+      { life: this.#life, bytes, models: models.map(({ name }) => name) },
+      call,
+    );
     this.#askedAtMs = askedAtMs;
   }
 

@@ -13,7 +13,7 @@ const lowVotesMin = 3;
 const lowVoteMs = 5000;
 
 /**
- * @typedef {{ id: string, life: string, bytes: number, untilMs: number }} Server
+ * @typedef {{ id: string, life: string, bytes: number, models: string[] | null, untilMs: number }} Server
  * @typedef {{ name: string, bytes: number, replicas: number, round: number, lowVotes: number, votedAtMs: number }} Model
  * @typedef {{ model: string, agent: string, bytes: number, token: number, state: "loading" | "loaded" | "leaving" }} Copy
  * @typedef {{ model: string, agent: string, untilMs: number }} Failure
@@ -34,8 +34,8 @@ export const placement = defineMachine({
       else known.bytes = bytes;
     },
 
-    /** Keeps the sender's lease, and answers with the whole state. @param {State} state @param {{ life: string, bytes: number }} agent @param {Context} context */
-    renew(state, { life, bytes }, { proposer: id, time }) {
+    /** Keeps the sender's lease, and answers with the whole state. `models`: those that it can load; default: all. @param {State} state @param {{ life: string, bytes: number, models?: string[] | null }} agent @param {Context} context */
+    renew(state, { life, bytes, models = null }, { proposer: id, time }) {
       // Only time in which the group worked counts. Otherwise all agents would lose their models when a lost quorum comes back.
       state.nowMs += Math.min(time - state.loggedMs, renewMs + 50);
       state.loggedMs = time;
@@ -43,7 +43,7 @@ export const placement = defineMachine({
       keepAgents(state, (agent) => (agent.id === id ? agent.life === life : agent.untilMs > state.nowMs));
       const untilMs = state.nowMs + leaseMs;
       const own = state.agents.find((agent) => agent.id === id);
-      if (own === undefined) state.agents.push({ id, life, bytes, untilMs });
+      if (own === undefined) state.agents.push({ id, life, bytes, models, untilMs });
       else own.untilMs = untilMs;
       state.failures = state.failures.filter((failure) => failure.untilMs > state.nowMs);
       // At first we wait for the other agents, or the quickest would get all models.
@@ -100,7 +100,9 @@ function place(state, { name, bytes, replicas }) {
   const taken = [...copies, ...state.failures.filter(({ model }) => model === name)].map(
     ({ agent }) => agent,
   );
-  const open = state.agents.filter((agent) => !taken.includes(agent.id) && agent.bytes >= bytes);
+  const open = state.agents.filter(
+    (agent) => !taken.includes(agent.id) && agent.bytes >= bytes && agent.models?.includes(name) !== false,
+  );
   const [roomiest] = open.toSorted((a, b) => freeBytes(state, b) - freeBytes(state, a));
   if (roomiest !== undefined && freeBytes(state, roomiest) >= bytes)
     state.copies.push({ model: name, agent: roomiest.id, bytes, token: ++state.token, state: "loading" });
