@@ -47,6 +47,9 @@ describe("the certificate of a decision", () => {
     expect(verdict.kind === "valid" && verdict.signers.length).toBeGreaterThanOrEqual(3);
     const expecting = { members, says: "approved" };
     expect(verifyCertificate(certificate, expecting).kind).toBe("invalid");
+    expect(verifyCertificate(certificate, { members, group: "other" } as never)).toMatchObject({
+      kind: "invalid",
+    });
     expect(verifyCertificate(await group.certificateOf(decision.id), { members })).toMatchObject({
       value: { pay: "bob", cents: 5 },
     });

@@ -54,6 +54,7 @@ export interface Verify {
 export function verifierWith(verifierOf: VerifierOf): Verify {
   return ((bytes: Uint8Array, options: VerifyOptions | { readonly members: Uint8Array }) => {
     try {
+      refuseUnknown(options, "keys" in options ? "keys" : "members");
       if ("keys" in options) return verify(verifierOf, bytes, options);
       refuseExpectations(options);
       return verifyDecision(verifierOf, bytes, options.members);
@@ -64,11 +65,16 @@ export function verifierWith(verifierOf: VerifierOf): Verify {
   }) as Verify;
 }
 
-function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOptions): ProofVerdict {
-  // A misspelt expectation would go unchecked.
-  const unknown = Object.keys(options).find((name) => !["keys", "sha256", "says", "policy"].includes(name));
+/** A misspelt expectation would go unchecked. */
+function refuseUnknown(options: object, trusted: "keys" | "members"): void {
+  const unknown = Object.keys(options).find((name) => ![trusted, "sha256", "says", "policy"].includes(name));
   if (unknown !== undefined)
-    throw new MalformedError(`the verifier has no option ${unknown}, only keys, sha256, says and policy`);
+    throw new MalformedError(
+      `the verifier has no option ${unknown}, only ${trusted}, sha256, says and policy`,
+    );
+}
+
+function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOptions): ProofVerdict {
   if (bytes.length > limits.certificateBytesMax)
     throw new MalformedError(`it has more than ${limits.certificateBytesMax} bytes`);
   const file = objectIn("it", strictJson(bytes));
