@@ -156,11 +156,8 @@ class HookSession {
   async beforeTool(): Promise<object> {
     const files = this.#files;
     if (files.length === 0) {
-      if (!this.#isShell) return {};
-      // Once the shell has changed a committed file, git can't tell that its holder is done with it.
-      const others = (await this.#holders()).filter(({ holder }) => holder !== this.#name);
-      await endCleanEdits(this.#face, this.#watch.tree, others);
-      this.#watch.begin(this.#callId, this.#name, undefined);
+      // Freeing committed files here would delay each shell, and free files that are clean only for a moment.
+      if (this.#isShell) this.#watch.begin(this.#callId, this.#name, undefined);
       return {};
     }
     const answers = await this.#take(files, editing, this.#name);

@@ -1,5 +1,6 @@
 /** Tools for sharing work: who does what, areas, locks and tasks. */
-import { isAbsolute } from "node:path";
+import { existsSync, statSync } from "node:fs";
+import { isAbsolute, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as v from "valibot";
 
@@ -30,8 +31,6 @@ const areas = v.pipe(
   v.array(text("A file or folder from the project's root, or a name like db:migrations", 1024)),
   v.maxLength(limits.areasPerRequestMax),
 );
-/** As in `src/a.ts:10-20`, which stands for the whole file. */
-const lineNumbers = /(?::\d+(?:-\d+)?)+$/;
 const queue = v.optional(text("The list of tasks"), "tasks");
 
 function firstOf(lines: readonly string[]): readonly string[] {
@@ -42,14 +41,10 @@ function firstOf(lines: readonly string[]): readonly string[] {
 function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
   return checkAreas(
     given.map((typed) => {
-      const area = typed.startsWith("file:///") ? fileURLToPath(typed) : typed;
+      const area = withoutLines(tree, typed.startsWith("file:///") ? fileURLToPath(typed) : typed);
       // Leave patterns to `checkAreas`, which explains why it refuses them. `C:\…` is a path, not a name.
       const isName = area.includes("*") || (!isPath(area) && !isAbsolute(area));
-      const path = isName
-        ? area
-        : /^(?:~[/\\]|$)/.test(area.trim())
-          ? undefined
-          : tree.areaOf(area.trim().replace(lineNumbers, ""));
+      const path = isName ? area : /^(?:~[/\\]|$)/.test(area.trim()) ? undefined : tree.areaOf(area.trim());
       if (path !== undefined) return path;
       throw badOption(
         `"${area}" is outside the project, empty or too long.`,
@@ -57,6 +52,14 @@ function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
       );
     }),
   );
+}
+
+/** `a.ts:10-20` stands for that whole file. Without such a file it is a name, like `port:3000`. */
+function withoutLines(tree: Worktree, area: string): string {
+  const file = area.trim().replace(/(?::\d+(?:-\d+)?){1,2}$/, "");
+  if (file === area.trim()) return area;
+  const path = resolve(tree.root, file);
+  return existsSync(path) && statSync(path).isFile() ? file : area;
 }
 
 export const workTools: readonly Tool[] = [

@@ -431,23 +431,12 @@ test("an agent that stood still does not run the hooks that gave up on it", slow
   expect((await place.run(["who"])).stdout).not.toContain("a.ts");
 });
 
-test("a shell's change to a committed file is held by that shell's session", slow, async () => {
-  await using place = new Workplace();
-  const session = await project(place);
-  await place.serve();
-  const [ann, bob] = [session("ann"), session("bob")];
-  await ann.edit("a.ts");
-  git("commit", "-qam", "a");
-  expect(await bob.shell(() => bob.write("a.ts"))).toBe("");
-  expect(await ann.edit("a.ts")).toContain('"deny"');
-});
-
 test("an area with line numbers is the whole file", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);
   await place.serve();
   await using server = await host(place.folder);
-  await server.call("take_area", { areas: ["./a.ts:10-20"], intent: "x" });
+  await server.call("take_area", { areas: ["a.ts:10-20"], intent: "x" });
   expect(await session("ann").edit("a.ts")).toContain('"deny"');
 });
 
