@@ -84,7 +84,7 @@ export class Gossip implements Core<GossipProtocol> {
   #endAt: Micros = never;
   /** Since this agent began to leave, these peers have confirmed its ledger up to that sequence. */
   readonly #handedOver = new Map<AgentId, number>();
-  /** It started without members, and no peer has sent them yet. */
+  /** It started without members, and not all seeds have sent theirs. The first may be as new as this agent. */
   #isNew: boolean;
 
   constructor(options: GossipOptions, now: Micros) {
@@ -291,7 +291,7 @@ export class Gossip implements Core<GossipProtocol> {
         this.membership.sendAccusation(from, message.from.member);
         // Don't wait for a ping: in a rolling restart, the peers that have the values leave next (G16).
         if (this.#isNew) this.#antiEntropy.begin(from);
-        this.#isNew = false;
+        this.#isNew &&= this.#pushPull.isJoining(monotonic);
         return;
       case "compare":
         this.#antiEntropy.compare(from, message);

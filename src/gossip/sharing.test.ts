@@ -58,11 +58,12 @@ describe("an agent", () => {
     expect(keysTold(agent)[0]).toHaveLength(known.length);
   });
 
-  test("G16: asks for the values with its first exchange, without waiting for a ping", () => {
-    const agent = new SteppedAgent();
-    for (const peer of ["b", "c"])
+  test("G16: asks for the values as it joins, without waiting for a ping", () => {
+    const seeds = ["b", "c"].map(addressOf);
+    const agent = new SteppedAgent({ seeds });
+    for (const peer of ["b", "c", "d"])
       agent.hear(peer, { kind: "exchange", from: aCard(peer), wantsAnswer: false, cards: [], doubts: [] });
-    expect(agent.said("compare").map(({ to }) => to)).toEqual([addressOf("b")]);
+    expect(agent.said("compare").map(({ to }) => to)).toEqual(seeds);
   });
 
   test("G10: with rumours but no peers wakes as rarely as without rumours", () => {

@@ -164,7 +164,7 @@ export const gossipStateBugs = [
     becomes: "",
     unseen: "no check demands that a value outlives all agents that had it",
     test: "src/gossip/sharing.test.ts",
-    title: "G16: asks for the values with its first exchange, without waiting for a ping",
+    title: "G16: asks for the values as it joins, without waiting for a ping",
   },
   {
     pitfall: 67,
