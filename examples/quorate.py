@@ -191,6 +191,8 @@ class Quorate:
                 mayPass = "remainingMs" in error.found or error.found.get("kind") in ("asking", "uncertified")
                 if not mayPass or _now() >= until:
                     raise
+                if error.found.get("kind") == "asking":
+                    query["waited"] = "true"
                 if "cluster" in error.found:
                     query["cluster"] = error.found["cluster"]
                 continue

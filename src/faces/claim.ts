@@ -84,6 +84,12 @@ export class Claim {
     return { answer, index, askedAtMs };
   }
 
+  /** The caller gets the answer at this index, though it came to a poll. So its next watch begins there. */
+  endsAt(index: number): void {
+    const { lastSeen, clock } = this.table.client;
+    lastSeen.wrote(index, clock.nowMs());
+  }
+
   /**
    * Wraps the requests of one wait. A cluster that has replaced ours may lack what we wait for, or have something older under its name.
    * So its answer must continue our cluster's last one, or the request rejects with `COMPACTED`. If `continues` can't tell yet, it

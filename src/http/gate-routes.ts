@@ -48,13 +48,14 @@ const rule = v.union([
 /** What to say, and a hint. */
 const refusals = {
   running: ["is being run by another client", "Ask again with ?wait=20s to hear what came out."],
-  asking: ["waits for approval", "`quorate gates approve` gives it. Ask again with ?wait=20s."],
+  asking: ["waits for approval", "`quorate gates approve` gives it. Ask again with ?wait=20s&waited=true."],
   inDoubt: ["may have run, or only a part of it", "Find out what was done, then POST to its /resolve."],
   argumentsDiffer: [
     "stands for other arguments",
     "One name is one action: take another name, or the same arguments.",
   ],
   approversDiffer: ["needs approval by others", "Give the same approvers, or none."],
+  forgotten: ["was forgotten while you waited for its approval", "Find out why before you ask again."],
   uncertified: ["waits for statements", "`found` says whose. Ask again with ?wait=20s."],
   refused: ["was refused by an approver", "`found` has the reason. Don't ask again with the same arguments."],
 } as const;
@@ -141,6 +142,11 @@ export const gateRoutes: readonly Route[] = [
         flag,
         "true",
         "Under a rule, other arguments replace those that wait for approval. Give false when you repeat a request, so that it can't undo another client's correction.",
+      ),
+      waited: withDefault(
+        flag,
+        "false",
+        "Give true when you repeat a request that waited for approval. It then can't run unapproved if the gate was forgotten meanwhile.",
       ),
     },
     body: v.strictObject({

@@ -61,6 +61,8 @@ export type EnterAnswer =
   | { readonly kind: "argumentsDiffer"; readonly hash: string }
   /** The gate has another approval policy than the caller's. */
   | { readonly kind: "approversDiffer"; readonly approvals: Approvals }
+  /** Only for a caller that says that it has `waited` for approval: that request is gone. */
+  | { readonly kind: "forgotten" }
   /**
    * Callers without `knowsRules` get a rejection instead of the next three. `showArguments`: a rule applies, so resend with
    * `args`.
@@ -113,6 +115,7 @@ export const gateParts: TableMachineParts = {
     enter: [
       "argumentsDiffer",
       "approversDiffer",
+      "forgotten",
       "alreadyRan",
       "running",
       "inDoubt",
@@ -220,6 +223,9 @@ function start(table: Table, fields: Fields, context: TableContext, attempt: Att
   const objection = objectionTo(attempt, kept, fields);
   if (objection !== undefined) return objection;
   const approvals = kept ?? firstRequest(fields, context, attempt);
+  // Or `forget` would let a waiting caller run unapproved, even after a refusal.
+  if (approvals === undefined && context.version >= 2 && fields.value("waited") === true)
+    return { kind: "forgotten" } satisfies EnterAnswer;
   const asked = { hash, by: context.proposer, since: context.time, ...(approvals && { approvals }) };
   const counted = approvals && context.version >= 2 ? countedFor(nameOf(context), approvals) : approvals;
   if (counted !== undefined && counted.given.length < counted.needed) {

@@ -22,6 +22,8 @@ import type { AsOf } from "./statements.ts";
 
 export type MotionState = Asked & {
   readonly name: string;
+  /** The log index of its `open`. It tells this motion from a later one of the same name. */
+  readonly openedAt: number;
   /** In logged time, in milliseconds since 1970. */
   readonly closesAtMs: number;
   /** The logged time of this answer. It tells a reader whether its own clock is behind. */
@@ -48,6 +50,7 @@ export type SignAnswer =
 
 interface MotionRow {
   readonly asked: Asked;
+  readonly openedAt?: number;
   /** In the machine's own time (`TableClock.now`). */
   readonly until: number;
   readonly isClosed: boolean;
@@ -111,7 +114,14 @@ function open(table: Table, fields: Fields, context: TableContext): Json {
   if (table.size >= limits.motionsMax) throw new MalformedError(motionsAreFull);
   const opened = { index: context.index, timeMs: context.time };
   const named = asked.signed && { opened, sha256: motionHash(table, motionText(name, asked, opened)) };
-  store(table, name, { asked, until: context.now + lastsMs, isClosed: false, ballots: [], ...named });
+  store(table, name, {
+    asked,
+    openedAt: context.index,
+    until: context.now + lastsMs,
+    isClosed: false,
+    ballots: [],
+    ...named,
+  });
   return { kind: "open" } satisfies OpenAnswer;
 }
 
@@ -200,11 +210,12 @@ function store(table: Table, name: string, row: MotionRow): void {
 }
 
 function stateOf(name: string, row: MotionRow, { now, time }: TableClock): MotionState {
-  const { asked, until, isClosed, ballots } = row;
+  const { asked, openedAt = 0, until, isClosed, ballots } = row;
   const given = ballotsOf(ballots);
   const state = {
     ...asked,
     name,
+    openedAt,
     closesAtMs: time + until - now,
     seenAtMs: time,
     missing: asked.voters.map(([voter]) => voter).filter((voter) => !given.has(voter)),

@@ -139,7 +139,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     expect(waiting.stderr).toContain("NO_SUCH_VOTE");
   });
 
-  test("a wait does not end with the outcome of another question under the same name", async () => {
+  test("a wait does not end with the outcome of a later vote under the same name", async () => {
     await using place = new Workplace();
     await place.serve();
     await place.json(["vote", "open", "go", "Go?", "--voters", "ann"]);
@@ -150,13 +150,13 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     for (const step of [
       "cast go no --as ann",
       "forget go",
-      "open go Stay? --voters ann",
+      "open go Go? --voters ann",
       "cast go yes --as ann",
     ])
       await place.json(["vote", ...step.split(" ")]);
     waiting.child.kill("SIGCONT");
     expect(await waiting.exited).toBe(1);
-    expect(waiting.stderr).toContain("ARGUMENTS_DIFFER");
+    expect(waiting.stderr).toContain("NO_SUCH_VOTE");
   });
 
   test("a tie has exit code 1; numbers and rankings are counted, too", async () => {

@@ -338,6 +338,21 @@ test("an action gets the arguments that were sent, though the caller changes the
   expect(await outputOf(program)).toBe("100");
 });
 
+test("a caller does not run unapproved if its request is forgotten between two of its questions", async () => {
+  const program = python(
+    "ask = q.ask",
+    "try: ask('POST', '/v1/gates/dropped/begin', {'args': 1, 'approvers': ['ann']})",
+    "except QuorateError: pass",
+    "def forgetting(*request, **query):",
+    "  if 'wait' in query: ask('DELETE', '/v1/gates/dropped')",
+    "  return ask(*request, **query)",
+    "q.ask = forgetting",
+    "try: q.once('dropped', 1, print)",
+    "except QuorateError as error: print(error.found['kind'])",
+  );
+  expect(await outputOf(program)).toBe("forgotten");
+});
+
 test("a value may have 900 KB of letters beyond ASCII", async () => {
   const program = python(
     String.raw`text = '\u65e5' * 300_000`,

@@ -277,18 +277,10 @@ function resultCommand(context: CommandContext): Command {
           `${shownText(name)} has no choice ${shownText(expect)}.`,
           "Give one of its choices, as it is written there.",
         );
-      const { motions } = group.log.state;
-      if (seen.outcome === undefined && wait > 1) {
-        try {
-          await motions.outcome(name, { timeoutMs: wait, signal: context.interrupts });
-        } catch (error) {
-          // The next read tells whether the vote is still open or is gone, or the group does not answer.
-          const code = error instanceof QuorateError && error.code;
-          if (code !== "TIMEOUT" && code !== "BAD_OPTION") throw error;
-        }
-      }
+      const mustWait = seen.outcome === undefined && wait > 1;
+      const waited = mustWait ? await outcomeWithin(group, name, wait, context.interrupts) : undefined;
       const motion = seen.outcome === undefined ? await readAgain(group, seen, forgetLater) : seen;
-      const { outcome } = motion;
+      const outcome = waited ?? motion.outcome;
       if (outcome === undefined)
         throw stillOpen(motion, wait > 1 ? "Give a longer --wait." : "Wait for it with --wait.");
       context.result({ vote: motion }, resultLines(motion, outcome, context));
@@ -296,6 +288,22 @@ function resultCommand(context: CommandContext): Command {
       return outcome.kind === "undecided" || isOther ? exitCodes.failed : exitCodes.ok;
     },
   );
+}
+
+/** Undefined after the time. The next read tells whether the vote is still open, or the group does not answer. */
+async function outcomeWithin(
+  { log }: OpenLog,
+  name: string,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Outcome | undefined> {
+  return log.state.motions.outcome(name, { timeoutMs, signal }).catch((error: unknown) => {
+    const code = error instanceof QuorateError && error.code;
+    if (code === "TIMEOUT") return undefined;
+    throw code === "BAD_OPTION"
+      ? refusal("NO_SUCH_VOTE", `${shownText(name)} was forgotten meanwhile.`, forgetLater)
+      : error;
+  });
 }
 
 function stillOpen({ name, missing }: MotionState, hint: string): CommandFailure {

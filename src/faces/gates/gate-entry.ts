@@ -29,18 +29,22 @@ interface Approval {
 
 type Answer = Exclude<EnterAnswer, { readonly kind: "showArguments" }>;
 
-/** Makes the function that sends `enter` for one call. The arguments stay out of the log unless somebody has to approve them. `corrects`: false if the call continues an earlier one. */
+/**
+ * Makes the function that sends `enter` for one call. The arguments stay out of the log unless somebody has to approve them. `corrects`:
+ * false if the call continues an earlier one. `waited`: that one has waited for approval.
+ */
 export function entering<Sent extends IndexedAnswer<EnterAnswer>>(
   args: Json,
   approval: Approval,
   send: (details: Details) => Promise<Sent>,
-  { corrects }: { readonly corrects: boolean } = { corrects: true },
+  { corrects, waited }: { readonly corrects: boolean; readonly waited?: boolean } = { corrects: true },
 ): () => Promise<Sent & IndexedAnswer<Answer>> {
   let details: Details = {
     hash: hashOf(args),
     ...approvalOf(approval, args),
     knowsRules: true,
     corrects,
+    ...(waited === true && { waited }),
   };
   return async function ask() {
     const sent = await send(details);
@@ -50,10 +54,7 @@ export function entering<Sent extends IndexedAnswer<EnterAnswer>>(
     }
     // Only our first request may replace other arguments. A later one would undo the correction of another caller.
     details = { ...details, corrects: false };
-    // The request may be forgotten while we wait. We then ask the same approvers again, or the action would run unapproved.
-    const waitsFor = sent.answer.kind === "asking" ? sent.answer.approvals : undefined;
-    if (waitsFor !== undefined && waitsFor.rule === undefined)
-      details = { ...details, approvers: waitsFor.from, needed: waitsFor.needed, args };
+    if (sent.answer.kind === "asking") details = { ...details, waited: true };
     return sent as Sent & IndexedAnswer<Answer>;
   };
 }
@@ -80,8 +81,10 @@ export async function enter(
   const wait = async (): Promise<EnterResult> => {
     for (;;) {
       const { answer, index, askedAtMs } = await askInTurns(claim, gateTopic(name), askOn, dueMsOf);
-      if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return"))
+      if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return")) {
+        claim.endsAt(index);
         return { answer, askedAtMs };
+      }
       const timeoutMs = Math.min(answer.kind === "asking" ? checkIntervalMs : clockTickMs, claim.leftMs);
       await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
     }
@@ -101,7 +104,7 @@ export async function enter(
 /** False if the gate is open now: the action would run unapproved, or beside its first run. */
 function isSameWait(_last: Answer, next: Answer): boolean | undefined {
   // The holder may be another waiter that has found the gate open, and is about to withdraw.
-  return next.kind === "running" ? undefined : next.kind !== "yours";
+  return next.kind === "running" ? undefined : next.kind !== "yours" && next.kind !== "forgotten";
 }
 
 export function approversDiffer(name: string, { from, needed }: Approvals): QuorateError {

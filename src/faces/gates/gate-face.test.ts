@@ -289,17 +289,22 @@ describe("an action behind a gate", () => {
     await expect(during(300, aborted)).rejects.toMatchObject({ code: "ABORTED" });
   });
 
-  it("asks the approvers again if its request is forgotten, although this caller has named none", async () => {
+  it("S44: does not run for a caller that waits for approval, if its request is forgotten", async () => {
     const { small, join, during, done, action } = world();
     const [ann, bob, eve] = [join("ann"), join("bob"), join("eve")];
     await during(100, ann.gates.once("pay", 5, action(ann, 1), { approvers: ["eve"], whenAsked: "return" }));
-    const waiting = bob.gates.once("pay", 5, action(bob, 1));
+    const waiting = bob.gates.once("pay", 5, action(bob, 1)).catch((error: unknown) => error);
     await small.pass(100);
     expect(await during(100, eve.gates.forget("pay"))).toBe(true);
-    await small.pass(5000);
+    expect(await during(100, waiting)).toMatchObject({ code: "REJECTED", outcome: "notDone" });
     expect(done).toEqual([]);
-    await during(100, eve.gates.approve("pay", 5));
-    expect(await during(100, waiting)).toMatchObject({ kind: "ran" });
+  });
+
+  it("lets a watch begin right behind the answer that ended a wait", async () => {
+    const { small, join, during, action } = world();
+    const askers = ["ann", "bob"].map(join);
+    await during(4000, Promise.all(askers.map((asker) => asker.gates.once("pay", 5, action(asker, 3000)))));
+    expect(askers[1]!.client.lastSeen.since(-Infinity)).toBe(small.state.applied);
   });
 
   it("gives the receipt that `look` has found, even after the call's timeout", async () => {

@@ -362,6 +362,12 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
           `${answer.by} has refused ${shown(name)}: ${answer.reason}`,
           "Don't ask again with the same arguments.",
         );
+      case "forgotten":
+        throw notDone(
+          "REJECTED",
+          `The gate ${shown(name)} was forgotten while this call waited for its approval.`,
+          "Find out why before you ask again.",
+        );
       case "approversDiffer":
         throw approversDiffer(name, answer.approvals);
       case "alreadyRan":

@@ -209,6 +209,7 @@ class Acquisition {
     switch (answer.kind) {
       case "held": {
         const { token, place } = answer;
+        claim.endsAt(index);
         const lease = new HeldLease(claim, places, { token, place, index, askedAtMs });
         return lease.isOver ? undefined : { kind: "held", lease };
       }

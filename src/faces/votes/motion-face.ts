@@ -246,12 +246,13 @@ async function awaitOutcome(
     ),
     () => badOption(`The motion ${shown(name)} was forgotten while this call waited.`, forgetLater),
   );
-  const { answer } = await askInTurns(claim, motionTopic(name, "closed"), look, msUntilClosed).catch(
+  const { answer, index } = await askInTurns(claim, motionTopic(name, "closed"), look, msUntilClosed).catch(
     (error: unknown) => {
       throw asNotDone(error);
     },
   );
   if (answer?.outcome === undefined) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
+  claim.endsAt(index);
   return answer.outcome;
 }
 
@@ -259,13 +260,13 @@ export const forgetLater = "Forget a motion only after all callers have its outc
 
 type Look = () => Promise<IndexedAnswer<StoredMotion | null>>;
 
-/** Wraps the looks of one wait, so that it can't end with the outcome of another question under the same name. */
+/** Wraps the looks of one wait, so that it can't end with the outcome of a later motion under the same name. */
 export function atOneMotion(look: Look, whenGone: () => Error): Look {
-  let question: string | undefined;
+  let openedAt: number | undefined;
   return async () => {
     const sent = await look();
-    question ??= sent.answer?.question;
-    if (sent.answer?.question !== question) throw whenGone();
+    openedAt ??= sent.answer?.openedAt;
+    if (sent.answer?.openedAt !== openedAt) throw whenGone();
     return sent;
   };
 }

@@ -42,6 +42,7 @@ export function* passGate(process: HolderProcess, actions: GatedActions, name: s
         case "asking":
         case "argumentsDiffer":
         case "approversDiffer":
+        case "forgotten":
         case "showArguments":
         case "refused":
         case "uncertified":

@@ -18,6 +18,15 @@ export const approvalBugs = [
   },
   {
     ...inGates,
+    bug: "a waiting caller runs once its request is forgotten",
+    file: "src/state/gates.ts",
+    text: 'fields.value("waited") === true',
+    becomes: "false",
+    test: "src/faces/gates/gate-face.test.ts",
+    title: "S44: does not run for a caller that waits for approval, if its request is forgotten",
+  },
+  {
+    ...inGates,
     bug: "the shortest rule counts",
     file: "src/state/gate-rules.ts",
     text: "rank(b) - rank(a)",
