@@ -1,6 +1,26 @@
 /** How a person's answer at a prompt is read. `test/cli/vote.test.ts` has the prompt itself. */
-import { expect, test } from "vitest";
-import { wordsOf } from "./ask-person.ts";
+import { PassThrough } from "node:stream";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { askInTerminal, wordsOf } from "./ask-person.ts";
+
+test("one line answers one question", async () => {
+  const stdin = new PassThrough();
+  vi.spyOn(process, "stdin", "get").mockReturnValue(stdin as never);
+  const shown = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { signal } = new AbortController();
+  const answers = ["First?", "Second?"].map(async (question) =>
+    askInTerminal({ question, choices: ["yes", "no"], signal }),
+  );
+  for (const [question, answer] of [
+    ["First?", "yes"],
+    ["Second?", "no"],
+  ]) {
+    await expect.poll(() => shown.mock.calls.join()).toContain(question);
+    stdin.write(`${answer}\n`);
+  }
+  expect(await Promise.all(answers)).toEqual([["yes"], ["no"]]);
+});
 
 test.each([
   [" not yet ", ["now", "not yet"], ["not yet"]],

@@ -21,8 +21,17 @@ export const askPerson: Voter = async ({ question, choices, signal }) => {
   }
 };
 
+/** Ends when all earlier questions are answered. Two open at once would both read the same line. */
+let earlier: Promise<unknown> = Promise.resolve();
+
 /** The words of the answer, with the numbers of rows replaced by their choices. Undefined if nobody answers. */
 export async function askInTerminal(asked: TerminalQuestion): Promise<readonly string[] | undefined> {
+  const answer = earlier.then(async () => (asked.signal.aborted ? undefined : askNow(asked)));
+  earlier = answer.catch(() => {});
+  return answer;
+}
+
+async function askNow(asked: TerminalQuestion): Promise<readonly string[] | undefined> {
   const { question, choices, range = "", signal } = asked;
   const rows = numberedRows(choices);
   const lines = [question, ...choices.map((choice, at) => `  ${rows.size > 0 ? at + 1 : "-"}  ${choice}`)];

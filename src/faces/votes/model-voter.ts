@@ -30,6 +30,12 @@ export function modelVoter(options: ModelVoterOptions): Voter {
   const { address = "", model, apiKey, instructions = "" } = checkModel(options);
   if (!/^https?:\/\/\S+$/.test(address) || model === undefined)
     throw badOption(`The model ${shown(model)} is at ${shown(address)}.`, `Give ${like}.`);
+  // `fetch` would refuse both, with an error that quotes the secret.
+  if (/^\w+:\/\/[^/]*@/.test(address) || /[\r\n]/.test(apiKey?.trim() ?? ""))
+    throw badOption(
+      "The address has a login, or the apiKey a line break.",
+      "Give the key as apiKey, in one line.",
+    );
   const url = `${address.replace(/\/+$/, "")}/chat/completions`;
   const headers = {
     "content-type": "application/json",
@@ -42,12 +48,20 @@ export function modelVoter(options: ModelVoterOptions): Voter {
       `Answer with exactly one of these, and nothing else:\n${choices.join("\n")}`,
     ].join("\n\n");
     const body = JSON.stringify({ model, messages: [{ role: "user", content: content.trim() }] });
-    const response = await fetch(url, { method: "POST", headers, body, signal });
+    const response = await fetch(url, { method: "POST", headers, body, signal }).catch((error: Error) => {
+      // Its own message is only "fetch failed".
+      throw error.cause instanceof Error
+        ? new Error(`${url}: ${error.cause.message}`, { cause: error })
+        : error;
+    });
     const text = await response.text();
     if (!response.ok) throw new Error(`${url} answers ${response.status}: ${text.slice(0, 200)}`);
     return answerIn(text);
   };
 }
+
+/** Servers have their own words for a good end, so we list the bad ones. */
+const cutOff = /length|filter|abort|error|insufficient/;
 
 function answerIn(text: string): string {
   const answer: unknown = JSON.parse(text);
@@ -55,8 +69,7 @@ function answerIn(text: string): string {
   const first: unknown = Array.isArray(choices) ? choices[0] : undefined;
   const { message, finish_reason: ending } = isRecord(first) ? first : {};
   // The start of one choice may be another choice.
-  if (ending === "length" || ending === "content_filter")
-    throw new Error(`the answer was cut off: ${ending}`);
+  if (typeof ending === "string" && cutOff.test(ending)) throw new Error(`the answer was cut off: ${ending}`);
   const content: unknown = isRecord(message) ? message["content"] : undefined;
   if (typeof content === "string") return content;
   throw new Error(`the server's answer has no text: ${text.slice(0, 200)}`);

@@ -256,3 +256,11 @@ describe("a panel", () => {
     expect(() => createPanel(options)).toThrow(message);
   });
 });
+
+it("a panel keeps its own copy of the choices, and refuses a question that is no text", async () => {
+  const given = [...choices];
+  const own = createPanel({ choices: given, voters: { ann: async () => "merge" } });
+  given.length = 0;
+  expect(await own.ask("Merge?")).toMatchObject({ choice: "merge" });
+  await expect(own.ask(Promise.resolve("Merge?") as never)).rejects.toMatchObject({ code: "BAD_OPTION" });
+});

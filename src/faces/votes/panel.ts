@@ -3,6 +3,7 @@
  * language model, a check that runs, a person. Voters are asked only as far as their answers can still change the outcome.
  */
 import { badOption, isList, isRecord, readEntries, shown, thrownMessage } from "../../core/arguments.ts";
+import { checkedJson } from "../../state/index.ts";
 import {
   ballotError,
   electorateError,
@@ -70,12 +71,12 @@ const like = '{ choices: ["merge", "reject"], voters: { tests, ann } }';
 const checkPanel = checker("a panel", like, {
   choices: (choices) => {
     if (!isList(choices)) return [];
-    if (choices.every((choice) => typeof choice === "string")) return choices;
+    if (choices.every((choice) => typeof choice === "string")) return [...choices];
     throw badOption("A choice of the panel is not a text.", `A panel is like ${like}.`);
   },
   voters: (voters) => new Map(readEntries("The voters", voters, '{ ann: async () => "merge" }')),
   weights: (weights = {}) => new Map(readEntries("The weights", weights, "{ ann: 2 }")),
-  rule: (rule = "majority") => rule as Rule,
+  rule: (rule = "majority") => checkedJson(rule) as Rule,
   quorum: asGiven,
   voterTimeoutMs: (ms, name) => checkTimeoutMs(ms ?? voterTimeoutMsDefault, name),
   otherwise: asGiven,
@@ -110,6 +111,8 @@ export function createPanel(options: PanelOptions): Panel {
   const parts = { question, electorate, voters: voters as Map<string, Voter>, voterTimeoutMs };
   return {
     ask: async (text, call) => {
+      if (typeof text !== "string")
+        throw badOption(`The question is ${shown(text)}.`, 'Give a text, like "Merge change 17?".');
       const poll = new Poll({ ...parts, text, ...checkAsk(call) });
       await poll.run();
       if (poll.outcome.kind === "undecided" && otherwise !== undefined)
