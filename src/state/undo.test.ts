@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { limits } from "../core/index.ts";
 import { type Json, NotPlainError } from "../core/json.ts";
 import { changeAtomically, readOnly } from "./undo.ts";
@@ -274,4 +274,17 @@ it.each([
   const before = shared[column];
   changeAtomically([[0]], (grid) => void ((grid as Record<string, Data>)[row]![column] = 1));
   expect(shared[column]).toBe(before);
+});
+
+it("a loop of `shift` logs each element once, and is undone", () => {
+  const list = Array.from({ length: 100 }, (_, at) => at);
+  const data = { list: [...list] };
+  using written = vi.spyOn(Array.prototype, "toReversed");
+  const drain = (view: object): never => {
+    while ((view as typeof data).list.shift() !== undefined);
+    throw new Error("stop");
+  };
+  expect(() => changeAtomically(data, drain)).toThrow("stop");
+  expect((written.mock.contexts[0] as unknown[]).length).toBeLessThan(4 * list.length);
+  expect(data).toEqual({ list });
 });

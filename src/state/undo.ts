@@ -49,6 +49,8 @@ export function readOnly<T>(data: object, run: (view: object) => T): T {
 class UndoRecorder implements ProxyHandler<object> {
   readonly #mode: "read" | "write";
   readonly #undoLog: UndoEntry[] = [];
+  /** The elements of each array that are in the undo log. */
+  #loggedElements: Map<object, Set<string>> | undefined;
   readonly #views = new Map<object, object>();
   readonly #dataOf = new WeakMap<object, object>();
   readonly #depths = new Map<object, number>();
@@ -168,7 +170,16 @@ class UndoRecorder implements ProxyHandler<object> {
     if (Array.isArray(target) && !existed && key !== "length") {
       this.#undoLog.push({ target, key: "length", existed: true, before: target.length });
     }
-    this.#undoLog.push({ target, key, existed, before });
+    if (!Array.isArray(target) || key === "length" || this.#isFirstWrite(target, key))
+      this.#undoLog.push({ target, key, existed, before });
+  }
+
+  /** Each `shift` writes all elements again. If we logged every write, a loop of them would take quadratic memory. */
+  #isFirstWrite(array: object, key: string): boolean {
+    const logged = (this.#loggedElements ??= new Map<object, Set<string>>());
+    const keys = logged.get(array) ?? new Set<string>();
+    logged.set(array, keys);
+    return keys.size < keys.add(key).size;
   }
 
   /** A shorter length drops elements without calling `deleteProperty`. */
