@@ -148,6 +148,18 @@ function askedFor({ choices, rule, number }: MotionState): string {
   return (rule === "approval" || rule === "schulze" ? how[rule] : "") + choices.join(" | ");
 }
 
+/** Notes the question. Returns a warning if the model has seen another under this name. */
+function ifReplaced(
+  { questions }: ToolContext["session"],
+  { name, question }: MotionState,
+): string | undefined {
+  const seen = questions.get(name) ?? question;
+  questions.set(name, question);
+  return seen === question
+    ? undefined
+    : oneLine(`The vote that you know as ${name} is gone. It now asks: ${question}`);
+}
+
 export const voteTools: readonly Tool[] = [
   tool({
     name: "vote_open",
@@ -160,9 +172,9 @@ export const voteTools: readonly Tool[] = [
     },
     run: async ({ name, ...motion }, { session }) => {
       const { kind } = await session.state.motions.open(name, motion);
-      return kind === "argumentsDiffer"
-        ? `${name} is another question: choose another name.`
-        : `${name} is ${kind}. Call vote_result.`;
+      if (kind === "argumentsDiffer") return `${name} is another question: choose another name.`;
+      session.questions.set(name, motion.question);
+      return `${name} is ${kind}. Call vote_result.`;
     },
   }),
   tool({
@@ -178,6 +190,7 @@ export const voteTools: readonly Tool[] = [
       if (name === undefined && choice !== undefined) return "Not counted: give the name of the vote.";
       if (name === undefined || choice === undefined) {
         const open = await motions.list({ mine: true });
+        for (const motion of open) session.questions.set(motion.name, motion.question);
         const lines = open.map((motion) =>
           oneLine(`${motion.name}: ${motion.question} (${askedFor(motion)})`),
         );
@@ -185,6 +198,8 @@ export const voteTools: readonly Tool[] = [
       }
       const motion = await motions.get(name);
       if (motion === undefined) return `Not counted: there is no vote ${oneLine(name)}.`;
+      const replaced = ifReplaced(session, motion);
+      if (replaced !== undefined) return `Not counted. ${replaced}`;
       const ballot = typedBallot(motion, [choice].flat());
       if (ballot === undefined) return "Not counted: give one number, in digits.";
       // Ballots go by name. Another session under this name could replace the ballot, and this one could vote again under a new name.
@@ -199,6 +214,9 @@ export const voteTools: readonly Tool[] = [
     input: { name: v.string() },
     changesNothing: true,
     run: async ({ name }, { session, waitMs }) => {
+      const motion = await session.state.motions.get(name);
+      const replaced = motion && ifReplaced(session, motion);
+      if (replaced !== undefined) return `No outcome. ${replaced}`;
       try {
         return JSON.stringify(await session.state.motions.outcome(name, { timeoutMs: waitMs }));
       } catch (error) {

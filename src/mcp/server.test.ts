@@ -149,6 +149,19 @@ test.each([
   await expect(run("task_done", { id }, session)).rejects.toThrow("not yours");
 });
 
+test.each(["vote_cast", "vote_result"])(
+  "%s does not act on another question that took the name",
+  async (name) => {
+    const motions = {
+      open: async () => ({ kind: "open" }),
+      get: async () => ({ name: "m", question: "Drop the table?" }),
+    };
+    const session = { state: { motions }, questions: new Map() };
+    await run("vote_open", { name: "m", question: "Fix the typo?" }, session);
+    expect(await run(name, { name: "m", choice: "yes" }, session)).toMatch(/^No.* is gone.*Drop the table/);
+  },
+);
+
 test("of subagents that ask for one lock, only the first hears that it has it", async () => {
   const session = { state: {}, locks: new Map(), lockLine: { wait: async () => ({ token: 7 }) } };
   const lock = async () => run("lock", { name: "merge" }, session);
