@@ -318,6 +318,20 @@ test.each([";", "\t"])("a comma in a column's name does not win over %j", async 
   expect(row?.value).toEqual({ name: "x", "price, net": "1,5" });
 });
 
+test.each([
+  "id | value\n--- | ---\na | x\\|y\n",
+  "Here they are, as asked:\n\n| id | value |\n|---|---|\n| a | x\\|y |\n",
+])("the Markdown table %j has one decision", async (content) => {
+  expect(await decisionsOf(content)).toMatchObject([{ id: "a", value: "x|y" }]);
+});
+
+test.each([
+  ["to,subject\nann,1\nto,subject\nbob,2\n", "Line 3 of d.jsonl repeats the header"],
+  ['name, city, zip\nann, "Paris, TX"\n', "Line 2 of d.jsonl has a space before a quoted cell"],
+])("the table %j is refused", async (content, words) => {
+  expect((await errorOf(content)).message).toContain(words);
+});
+
 test("the rule and the padding of a Markdown table are not decided", async () => {
   expect(await decisionsOf("| id | value |\n|:---| --- |\n| a  | x     |\n| - | - |\n")).toEqual([
     { line: 3, id: "a", value: "x" },

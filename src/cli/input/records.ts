@@ -134,17 +134,24 @@ function* rowsOf(
   let isSpaced = false;
   let note: string | undefined;
   // Markdown pads its cells, and has a row of dashes below the header.
-  const isMarkdown = /^\s*\|/.test(top);
+  let isMarkdown = /^\s*\|/.test(top);
+  let headerLine = topLine;
   for (const { line, cells: padded } of cellsIn(top, rest, topLine, options)) {
-    const cells = isMarkdown ? padded.map((cell) => cell.trim()) : padded;
-    if (isMarkdown && line === topLine + 1 && /^[-:]+$/.test(cells.join(""))) continue;
+    const isRule: boolean =
+      line === headerLine + 1 &&
+      (isMarkdown ? /^[-:]+$/ : /^[-:]*---[-:]*$/).test(padded.map((cell) => cell.trim()).join(""));
+    isMarkdown ||= isRule;
+    if (isRule) continue;
+    const cells = isMarkdown ? markdownCells(padded) : padded;
     if (cells.every((cell) => cell.trim() === "")) continue;
     if (header !== undefined) {
       const bare = isSpaced ? cells.map((cell) => cell.trimStart()) : cells;
+      if (isSpaced && cells.some((cell) => /^ +"[^"]*$/.test(cell)))
+        throw fail(line, "has a space before a quoted cell", "Remove the spaces after the separators.");
       yield { line, cells: cellsBelow(header, bare, line, options), note };
       note = undefined;
     } else if (isHeader(cells)) {
-      header = cells.map((name) => name.trim());
+      [header, headerLine] = [cells.map((name) => name.trim()), line];
       const folded = header.map((name) => (/^(id|value)$/i.test(name) ? name.toLowerCase() : name));
       const twice = folded.find((name, at) => name !== "" && folded.indexOf(name) < at);
       if (twice !== undefined) throw fail(line, `has two columns named ${shownText(twice)}`, tableHint);
@@ -155,6 +162,15 @@ function* rowsOf(
     }
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
+}
+
+/** Trims them, and joins those that an escaped `|` has split. */
+function markdownCells(padded: readonly string[]): readonly string[] {
+  if (!padded.some((cell) => cell.endsWith("\\"))) return padded.map((cell) => cell.trim());
+  return padded
+    .join("|")
+    .split(/(?<!\\)\|/)
+    .map((cell) => cell.replaceAll("\\|", "|").trim());
 }
 
 const tableHint = "Give the columns names in a first row, like: id,value";
@@ -173,6 +189,8 @@ function cellsBelow(
       `has a cell without a name above it: ${shownText(extra)}`,
       `The columns are named by: ${shownText(header.join(", "))}. Name all of them there; if that is a title, remove it.`,
     );
+  if (header.every((name, at) => name === cells[at]?.trim()))
+    throw fail(line, "repeats the header", "Give one table, with one header.");
   if (cells.length === 1) throw fail(line, "has a single cell", "Remove what is not part of the table.");
   const named = header.flatMap((name, at) => (name === "" ? [] : [[name, cells[at] ?? ""] as const]));
   return Object.fromEntries(named);
