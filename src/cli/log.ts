@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { groupDefault } from "../core/ids.ts";
 import { unlessEnded } from "../faces/call.ts";
 import type { LoggedCommand } from "../faces/history.ts";
+import { standardKinds } from "../state/machines.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { interruption } from "./failure.ts";
@@ -17,7 +18,7 @@ interface LogOptions {
   readonly all?: true;
 }
 
-/** Routine commands: clients send them to renew what they hold, or to advance the logged time. */
+/** Routine commands: clients send them to renew what they hold, or to advance the logged time. In a user's state, these names may mean anything. */
 const routine: ReadonlySet<string> = new Set(["renew", "stay", "extend", "tick", "look"]);
 
 export function logCommand(context: CommandContext): Command {
@@ -34,8 +35,8 @@ export function logCommand(context: CommandContext): Command {
     .option("--all", "also renewals and other routine");
   return useGroup(context, command, async ({ log, call }, prefix: string, options: LogOptions) => {
     const { from, by, follow, all } = options;
-    const isWanted = ({ command: name, names, proposer, proven }: LoggedCommand): boolean =>
-      (all === true || !routine.has(name)) &&
+    const isWanted = ({ state, command: name, names, proposer, proven }: LoggedCommand): boolean =>
+      (all === true || !routine.has(name) || !standardKinds.has(state)) &&
       (prefix === "" || names.some((each) => each.startsWith(prefix))) &&
       (by === undefined || by === proposer || by === proven);
     // Catch up first: the agent may lag behind the group.

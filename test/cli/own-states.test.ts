@@ -132,6 +132,16 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     });
   });
 
+  test("`log` shows a command of a user's state that is named like a routine one", async () => {
+    const { place, run } = setUp();
+    const commands = { renew: (state: { n: number }) => (state.n += 1) };
+    const plans = defineMachine({ version: 1, initial: () => ({ n: 0 }), commands, queries: {} });
+    await run("old", async (agent) => {
+      await agent.group("shop", { ...raft, state: { plans } }).state.plans.renew();
+      expect((await place.run(["log", "--group", "shop", "--data", "old"])).stdout).toContain("plans renew");
+    });
+  });
+
   test("HTTP and `log` go by the kinds of states and by the groups of the folder", async () => {
     const { place, run } = setUp();
     const get = async ({ address }: Running, path: string) => fetch(`http://${address}${path}?group=shop`);
