@@ -250,7 +250,7 @@ function refuseHalfTakeBack(status: Status, roles: MemberRoles): void {
   throw refusal(
     "BAD_OPTION",
     `The same change takes the vote of ${leaving.join(", ")}, which would then happen at once.`,
-    `To take that back too, first run: quorate members promote ${leaving.join(" ")}. Otherwise name all of them here.`,
+    `To take both back: quorate members replace ${joining[0]!.id} ${leaving[0]}=HOST:PORT. Otherwise name all of them here.`,
   );
 }
 

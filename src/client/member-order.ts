@@ -2,8 +2,8 @@
  * Follows a membership change to its end: orders it, polls the status until the change is complete, then orders it again. The
  * leader accepts that second, no-op order without writing anything, but only once its configuration is committed.
  *
- * We don't repeat the order while the status shows its plan, because that would undo a later change. An election may drop the plan:
- * then we order it again.
+ * We don't repeat the order while the status shows its plan, or once that is committed, because that would undo a later change. An
+ * election may drop a plan that is not committed: then we order it again.
  */
 import type { Refusal } from "../core/boundary.ts";
 import type { MemberChange } from "../core/members.ts";
@@ -31,8 +31,8 @@ export class MemberOrder {
   readonly #change: MemberChange;
   /** The status of an agent in whose log the change is complete. */
   #completeStatus: GroupStatus | undefined;
-  /** The last status, if it showed the change as planned or complete. */
-  #plannedStatus: GroupStatus | undefined;
+  /** The log holds the plan at or before this index. Undefined until a status shows it. */
+  #plan: { readonly through: number; readonly isCommitted: boolean } | undefined;
   /** Our agent has been a member. Without that, we could not tell a removed agent from one that has yet to join. */
   #wasMember = false;
   #cancel: Cancel | undefined;
@@ -53,7 +53,7 @@ export class MemberOrder {
     // No leader takes orders from a removed agent. But that agent has seen the end of the change committed.
     const seen = this.#wasMember && isMember === false ? this.#gateway.status() : undefined;
     if (seen !== undefined && isDone(seen, this.#change)) done({ kind: "decided", seen });
-    else if (this.#plannedStatus === undefined) this.#order(done);
+    else if (this.#plan === undefined) this.#order(done);
     else this.#check(done);
     return () => this.#cancel?.();
   }
@@ -68,7 +68,7 @@ export class MemberOrder {
         else this.#check(done);
         return;
       }
-      this.#completeStatus = this.#plannedStatus = undefined;
+      this.#completeStatus = undefined;
       if (result.kind === "lost" && result.denied !== undefined)
         return done({ kind: "denied", error: result.denied });
       if (result.kind === "lost") this.#wasLost = true;
@@ -79,14 +79,25 @@ export class MemberOrder {
 
   #check(done: (step: MemberOrderStep) => void): void {
     this.#cancel = this.#gateway.refreshStatus((result) => {
-      const [before, status] = [this.#plannedStatus, result.kind === "status" ? result.status : undefined];
-      this.#plannedStatus = status && isPlanned(status, this.#change) ? status : undefined;
+      const status = result.kind === "status" ? result.status : undefined;
       this.#completeStatus = status && isDone(status, this.#change) ? status : undefined;
-      const isLater = before && status?.term === before.term && status.last > before.last;
-      if (this.#completeStatus !== undefined) this.#order(done);
-      else if (isLater && this.#plannedStatus === undefined) done({ kind: "takenBack" });
+      if (this.#followPlan(status) === "takenBack") done({ kind: "takenBack" });
+      else if (this.#completeStatus !== undefined) this.#order(done);
       else done({ kind: "again", refusal: undefined });
     });
+  }
+
+  #followPlan(status: GroupStatus | undefined): "takenBack" | undefined {
+    const plan = this.#plan;
+    if (status !== undefined && isPlanned(status, this.#change)) {
+      const through = plan?.through ?? status.last;
+      this.#plan = { through, isCommitted: plan?.isCommitted === true || status.committed >= through };
+      return undefined;
+    }
+    // Our agent is gone, or has yet to get the plan.
+    if (plan?.isCommitted === true && (status?.committed ?? 0) < plan.through) return undefined;
+    this.#plan = undefined;
+    return plan?.isCommitted === true ? "takenBack" : undefined;
   }
 }
 

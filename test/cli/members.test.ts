@@ -58,9 +58,8 @@ describe("quorate members", { timeout: 120_000 }, () => {
     await until(async () => voters(await list(place)).length === 2, "agent_1 is to leave");
     replacing.child.kill("SIGKILL");
     await replacing.exited;
-    expect((await place.run(["members", "remove", "d"])).stderr).toContain("members promote agent_1");
-    await place.json(["members", "promote", "agent_1"]);
-    await place.json(["members", "remove", "d"]);
+    expect((await place.run(["members", "remove", "d"])).stderr).toContain("members replace d agent_1=");
+    await place.json(["members", "replace", "d", `agent_1=${agents[0]!.address}`]);
     expect(voters(await list(place))).toHaveLength(3);
 
     await place.json(["members", "remove", "agent_1"]);
