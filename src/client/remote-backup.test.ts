@@ -1,6 +1,7 @@
 /** Goal: a backup lasts as long as its pieces arrive. Method: a fake link whose answers the test gives, on a fake clock. */
 import { afterEach, expect, test, vi } from "vitest";
 import { emptyBytes } from "../core/bytes.ts";
+import { unreachableAgent } from "../net/dial.ts";
 import type { ClientLink } from "./client-link.ts";
 import { ClientPool } from "./client-pool.ts";
 import { RemoteBackup } from "./remote-backup.ts";
@@ -29,18 +30,21 @@ async function slowBackup(signal: AbortSignal) {
   return { pieces, send: () => asked.shift()!({ bytes: emptyBytes, checksum: 0 }) };
 }
 
-test("an agent that does not answer leaves time for the next", async () => {
+test.each(["opens", "is down"])("an agent that is late leaves time for the next, which %s", async (next) => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const ask = (...values: [string, string, unknown, (answer: object) => void]): void =>
     values[3]({ kind: "opened", snapshot: { index: 7 } });
   vi.spyOn(ClientPool.prototype, "watch").mockImplementation((target, watcher) => {
-    if (target.endsWith(":2")) watcher.opened({ ask } as unknown as ClientLink);
+    const open = (): void => watcher.opened({ ask } as unknown as ClientLink);
+    if (target.endsWith(":1")) setTimeout(open, next === "opens" ? 60_000 : 20_000);
+    else if (next === "opens") open();
+    else watcher.lost(unreachableAgent(target, "nothing listens"));
     return () => {};
   });
   const { signal } = new AbortController();
   const agents = ["127.0.0.1:1", "127.0.0.1:2"];
   const opening = RemoteBackup.open({ agents, group: "main", at: "local", timeoutMs: 60_000, signal });
-  await vi.advanceTimersByTimeAsync(15_000);
+  await vi.advanceTimersByTimeAsync(35_000);
   expect((await opening).snapshot.index).toBe(7);
 });
 

@@ -64,13 +64,16 @@ export class RemoteBackup {
     const ends = endsWithin(options.signal, options.timeoutMs);
     let why: QuorateError | undefined;
     while (!ends.aborted) {
-      for (const [at, agent] of options.agents.entries()) {
-        if (ends.aborted) break;
-        // An agent that hangs must leave time for the others.
-        const connectMs = at < options.agents.length - 1 ? options.timeoutMs / 4 : undefined;
+      const line = [...options.agents];
+      for (const [at, agent] of line.entries()) {
+        const isSecondTry = at >= options.agents.length;
+        if (ends.aborted || (isSecondTry && why?.code !== "CANNOT_CONNECT")) break;
+        // An agent that hangs must leave time for the others. If none of them is there, it gets the rest: it may only be far away.
+        const mayBeLate = !isSecondTry && at < line.length - 1;
+        const limit = mayBeLate ? { ms: options.timeoutMs / 4, passed: () => line.push(agent) } : undefined;
         try {
           // oxlint-disable-next-line no-await-in-loop -- one is enough
-          return await RemoteBackup.#openAt(agent, options, ends, connectMs);
+          return await RemoteBackup.#openAt(agent, options, ends, limit);
         } catch (error) {
           const { code } = error as QuorateError;
           // Prefer an agent's own error to a failure to connect to another.
@@ -92,7 +95,7 @@ export class RemoteBackup {
     agent: string,
     { group, at, cluster, listedBy, credentials, token, name: self = "quorate-backup" }: RemoteBackupOptions,
     ends: AbortSignal,
-    connectMs: number | undefined,
+    limit: ConnectLimit | undefined,
   ): Promise<RemoteBackup> {
     const name = groupName(group);
     const pool = new ClientPool({
@@ -107,7 +110,7 @@ export class RemoteBackup {
     const stop = (): void => pool.close();
     ends.addEventListener("abort", stop);
     try {
-      const link = await linkTo(pool, agent, connectMs);
+      const link = await linkTo(pool, agent, limit);
       const answer = await askedOf(link, agent, name, at);
       if (answer.kind !== "opened") throw notOpened(agent, name, answer);
       return new RemoteBackup(agent, pool, link, { ...answer.snapshot, group: name });
@@ -168,11 +171,19 @@ export class RemoteBackup {
   }
 }
 
-async function linkTo(pool: ClientPool, agent: string, withinMs: number | undefined): Promise<ClientLink> {
+interface ConnectLimit {
+  readonly ms: number;
+  readonly passed: () => void;
+}
+
+async function linkTo(pool: ClientPool, agent: string, limit: ConnectLimit | undefined): Promise<ClientLink> {
   let timer: Timer | undefined;
   return new Promise<ClientLink>((resolve, reject) => {
-    if (withinMs !== undefined)
-      timer = answerTimer(withinMs, () => reject(unreachableAgent(agent, `no answer within ${withinMs} ms`)));
+    if (limit !== undefined)
+      timer = answerTimer(limit.ms, () => {
+        limit.passed();
+        reject(unreachableAgent(agent, `no answer within ${limit.ms} ms`));
+      });
     pool.watch(agent, { opened: resolve, lost: reject });
   }).finally(() => timer?.clear());
 }
