@@ -94,6 +94,7 @@ const ballot = v.pipe(
 
 const motion = {
   name: v.string(),
+  openedAt: v.pipe(v.number(), v.description("Tells this motion from a later one of the same name.")),
   question: v.string(),
   choices: v.optional(names),
   rule: v.optional(rule),

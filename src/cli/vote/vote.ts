@@ -379,12 +379,12 @@ async function existing({ log, call }: OpenLog, name: string): Promise<MotionSta
 /** Refuses a vote that has replaced the one that we saw. */
 async function readAgain(
   group: OpenLog,
-  { name, question }: MotionState,
+  { name, openedAt }: MotionState,
   hint: string,
 ): Promise<MotionState> {
   const motion = await existing(group, name);
-  if (motion.question === question) return motion;
-  throw refusal("ARGUMENTS_DIFFER", `${shownText(name)} asks another question by now.`, hint);
+  if (motion.openedAt === openedAt) return motion;
+  throw refusal("ARGUMENTS_DIFFER", `${shownText(name)} is another vote by now.`, hint);
 }
 
 function recordCommand(context: CommandContext): Command {

@@ -71,6 +71,8 @@ export interface NumberMotion extends AskedMotion {
 
 export interface MotionState {
   readonly name: string;
+  /** The log index of its `open`. It tells this motion from a later one of the same name. */
+  readonly openedAt: number;
   readonly question: string;
   /** Shuffled for each client, to counter position bias. */
   readonly choices?: readonly string[] | undefined;
@@ -279,7 +281,7 @@ export function msUntilClosed(motion: StoredMotion | null): number | undefined {
 
 function seenBy(
   proposer: string,
-  { name, question, about, closesAtMs, missing, outcome, ballots, sha256 }: StoredMotion,
+  { name, openedAt, question, about, closesAtMs, missing, outcome, ballots, sha256 }: StoredMotion,
 ): MotionState {
   const asked =
     "number" in about
@@ -287,6 +289,7 @@ function seenBy(
       : { choices: orderedFor(proposer, name, about.choices), rule: about.rule };
   return {
     name,
+    openedAt,
     question,
     ...asked,
     closesAtMs,
