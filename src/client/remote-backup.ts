@@ -6,7 +6,7 @@ import { groupName, type GroupName } from "../core/ids.ts";
 import { pieceCount, type FiledSnapshot } from "../journal/snapshot-format.ts";
 import type { SnapshotPiece } from "../journal/snapshot-reader.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
-import { ClientPool } from "./client-pool.ts";
+import { ClientPool, silentAgent } from "./client-pool.ts";
 import { unreachableAgent } from "../net/dial.ts";
 import type { BackupAnswer, ReadAt } from "../net/requests.ts";
 import { endsWithin } from "../platform/ends-within.ts";
@@ -182,7 +182,7 @@ async function linkTo(pool: ClientPool, agent: string, limit: ConnectLimit | und
     if (limit !== undefined)
       timer = answerTimer(limit.ms, () => {
         limit.passed();
-        reject(unreachableAgent(agent, `no answer within ${limit.ms} ms`));
+        reject(silentAgent(agent, limit.ms));
       });
     pool.watch(agent, { opened: resolve, lost: reject });
   }).finally(() => timer?.clear());

@@ -7,7 +7,7 @@ import { queuesAreFull } from "../../state/queues.ts";
 import type { FaceClock } from "../../platform/face-clock.ts";
 import { checkTaskTtlMs, type HeldTask, type Task } from "./held-task.ts";
 import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
-import { checker, checkSignal, checkWhole, type Checks } from "../options.ts";
+import { checker, checkFunction, checkSignal, checkWhole, type Checks } from "../options.ts";
 import { stopListeningToAbort, listenToAbort } from "../../platform/signals.ts";
 import type { OnWait } from "./task-claim.ts";
 import { mayBeginTask, nextTurn } from "./turn-share.ts";
@@ -68,8 +68,8 @@ export function checkWork<V extends Json>(
   run: (task: Task<V>) => unknown,
   options: WorkOptions | undefined,
 ): Work<V> {
-  if (typeof run === "function") return { run, ...checkWorkOptions(options) };
-  throw badOption(`The function that runs the tasks is ${shown(run)}.`, "Give a function.");
+  checkFunction(run, "The function that runs the tasks");
+  return { run, ...checkWorkOptions(options) };
 }
 
 type ErrorListener = (error: unknown, task: Task) => void;

@@ -19,7 +19,7 @@ import {
 } from "../../voting/index.ts";
 import { abortedError } from "../call.ts";
 import { orderedFor } from "./choice-order.ts";
-import { asGiven, checker, checkSignal, checkTimeoutMs, type Checks } from "../options.ts";
+import { asGiven, checker, checkFunction, checkSignal, checkTimeoutMs, type Checks } from "../options.ts";
 import { totalOf } from "../../voting/ballots.ts";
 import { listenToAbort, stopListeningToAbort } from "../../platform/signals.ts";
 import { answerTimer } from "../../platform/timer.ts";
@@ -105,9 +105,7 @@ export function createPanel(options: PanelOptions): Panel {
   const error = questionError(question) ?? electorateError(electorate);
   if (error !== undefined) throw badOption(`The panel can't vote: ${error}.`, `Give options like ${like}.`);
   const all = otherwise === undefined ? voters : [...voters, ["otherwise", otherwise] as const];
-  for (const [name, voter] of all)
-    if (typeof voter !== "function")
-      throw badOption(`The voter ${name} is ${shown(voter)}.`, "Give a function.");
+  for (const [name, voter] of all) checkFunction(voter, `The voter ${name}`);
   const parts = { question, electorate, voters: voters as Map<string, Voter>, voterTimeoutMs };
   return {
     ask: async (text, call) => {
