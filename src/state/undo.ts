@@ -178,8 +178,9 @@ class UndoRecorder implements ProxyHandler<object> {
   #isFirstWrite(array: object, key: string): boolean {
     const logged = (this.#loggedElements ??= new Map<object, Set<string>>());
     const keys = logged.get(array) ?? new Set<string>();
-    logged.set(array, keys);
-    return keys.size < keys.add(key).size;
+    if (keys.has(key)) return false;
+    logged.set(array, keys.add(key));
+    return true;
   }
 
   /** A shorter length drops elements without calling `deleteProperty`. */

@@ -277,10 +277,9 @@ function resultCommand(context: CommandContext): Command {
           `${shownText(name)} has no choice ${shownText(expect)}.`,
           "Give one of its choices, as it is written there.",
         );
-      const mustWait = seen.outcome === undefined && wait > 1;
-      const waited = mustWait ? await outcomeWithin(group, name, wait, context.interrupts) : undefined;
+      if (seen.outcome === undefined && wait > 1) await waitForClose(group, name, wait, context.interrupts);
       const motion = seen.outcome === undefined ? await readAgain(group, seen, forgetLater) : seen;
-      const outcome = waited ?? motion.outcome;
+      const { outcome } = motion;
       if (outcome === undefined)
         throw stillOpen(motion, wait > 1 ? "Give a longer --wait." : "Wait for it with --wait.");
       context.result({ vote: motion }, resultLines(motion, outcome, context));
@@ -290,16 +289,16 @@ function resultCommand(context: CommandContext): Command {
   );
 }
 
-/** Undefined after the time. The next read tells whether the vote is still open, or the group does not answer. */
-async function outcomeWithin(
+/** Also returns after the time. The next read tells whether the vote is still open, or the group does not answer. */
+async function waitForClose(
   { log }: OpenLog,
   name: string,
   timeoutMs: number,
   signal: AbortSignal,
-): Promise<Outcome | undefined> {
-  return log.state.motions.outcome(name, { timeoutMs, signal }).catch((error: unknown) => {
+): Promise<void> {
+  await log.state.motions.outcome(name, { timeoutMs, signal }).catch((error: unknown) => {
     const code = error instanceof QuorateError && error.code;
-    if (code === "TIMEOUT") return undefined;
+    if (code === "TIMEOUT") return;
     throw code === "BAD_OPTION"
       ? refusal("NO_SUCH_VOTE", `${shownText(name)} was forgotten meanwhile.`, forgetLater)
       : error;
