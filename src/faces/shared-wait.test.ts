@@ -3,6 +3,7 @@ import { expect, it, vi } from "vitest";
 import { deniedError } from "../net/gateway.ts";
 import { gateParts, TableMachine } from "../state/index.ts";
 import { gateFace, type GateOptions } from "./gates/gate-face.ts";
+import { NothingDone } from "./gates/gate-hold.ts";
 import { SmallWorld } from "./test-world.ts";
 
 /** Ann runs the action until `finish`, and `count` callers of Bob wait for it. */
@@ -40,6 +41,18 @@ it("they share one watch and one poll, and all get the receipt at once", async (
   finish();
   await small.pass(100);
   expect(ends).toEqual(Array(50).fill("alreadyRan"));
+});
+
+it("if every run does nothing, each gets its turn at once, for a few commands", async () => {
+  const small = new SmallWorld({ gates: new TableMachine(gateParts) });
+  const gates = gateFace(small.join("ann").client, "gates");
+  const down = new NothingDone("the service is down");
+  const errors: unknown[] = [];
+  for (let at = 0; at < 100; at++)
+    gates.once("refund", {}, async () => Promise.reject(down)).catch((error: unknown) => errors.push(error));
+  await small.pass(7000);
+  expect(errors).toEqual(Array(100).fill(down));
+  expect(small.state.applied).toBeLessThan(500);
 });
 
 it("S23: all learn of the doubt as soon as the holder has expired", async () => {

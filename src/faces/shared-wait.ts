@@ -1,6 +1,6 @@
 /**
  * The callers of one host that wait for the same event, such as the end of a gate's action. They share one watch, and take turns
- * to poll, so that the state machine notices the time. All ask again when there is news, or when a poll ends its caller's wait.
+ * to poll, so that the state machine notices the time. All ask again when the wait may be over for all of them.
  */
 import type { Cancel } from "../net/gateway.ts";
 import type { FaceClock } from "../platform/face-clock.ts";
@@ -9,7 +9,10 @@ import type { Claim } from "./claim.ts";
 import { clockTickMs } from "./keep-alive.ts";
 import { PollTimer } from "./poll-timer.ts";
 import type { Attempt } from "./session/attempts.ts";
-import type { IndexedAnswer, TableClient } from "./table-client.ts";
+import type { IndexedAnswer, TableClient, TableNews } from "./table-client.ts";
+
+/** Whether news, or a final answer, lets only one caller go on. If all asked again each time, n callers would send n²/2 commands. */
+type IsForOne = (event: unknown) => boolean;
 
 /**
  * Asks until the answer is final, or rejects at the claim's deadline. `dueMsOf`: undefined for a final answer, or else
@@ -20,6 +23,7 @@ export async function askInTurns<Sent extends IndexedAnswer<unknown>>(
   topic: string,
   ask: () => Promise<Sent>,
   dueMsOf: (answer: Sent["answer"]) => number | undefined,
+  isForOne: IsForOne = () => false,
 ): Promise<Sent> {
   const { table, signal } = claim;
   const { clock, questions, siblings } = table.client;
@@ -28,11 +32,12 @@ export async function askInTurns<Sent extends IndexedAnswer<unknown>>(
     for (;;) {
       const sent = await ask();
       const dueMs = dueMsOf(sent.answer);
+      if (dueMs !== undefined || isForOne(sent.answer)) pollsFor = undefined;
       if (dueMs === undefined) return sent;
-      pollsFor = undefined;
       const key = JSON.stringify([table.machine, topic]);
       const shared =
-        siblings.waits.get(key) ?? new SharedWait(clock, topic, sent.index, () => siblings.waits.delete(key));
+        siblings.waits.get(key) ??
+        new SharedWait(clock, topic, sent.index, isForOne, () => siblings.waits.delete(key));
       // The watch began after our answer, and may have missed news in between.
       if (shared.after > sent.index) continue;
       const wait = (attempt: Turn): Cancel => {
@@ -55,6 +60,7 @@ export class SharedWait {
   readonly after: number;
   readonly #clock: FaceClock;
   readonly #topic: string;
+  readonly #isForOne: IsForOne;
   readonly #onEmpty: () => void;
   /** The callers with their handles, oldest first. */
   readonly #waiting = new Map<Turn, TableClient>();
@@ -62,10 +68,11 @@ export class SharedWait {
   readonly #timer = new PollTimer(() => this.#poll());
   #isPolling = false;
 
-  constructor(clock: FaceClock, topic: string, after: number, onEmpty: () => void) {
+  constructor(clock: FaceClock, topic: string, after: number, isForOne: IsForOne, onEmpty: () => void) {
     this.after = after;
     this.#clock = clock;
     this.#topic = topic;
+    this.#isForOne = isForOne;
     this.#onEmpty = onEmpty;
   }
 
@@ -89,7 +96,8 @@ export class SharedWait {
   }
 
   #watch(table: TableClient): Cancel {
-    const heard = (): void => this.wakeAll();
+    const heard = (all: readonly TableNews<unknown>[]): void =>
+      all.every(({ news }) => this.#isForOne(news)) ? this.#wakeFirst() : this.wakeAll();
     return table.follow(this.#topic, this.after, heard, (error) => {
       const newest = [...this.#waiting.values()].at(-1)!;
       // If only that handle has closed, continue through the newest caller's, which likely stays longest.
@@ -104,6 +112,10 @@ export class SharedWait {
     if (this.#isPolling) return this.wakeAll();
     this.#isPolling = true;
     this.#timer.fireWithin(this.#clock, clockTickMs);
+    this.#wakeFirst();
+  }
+
+  #wakeFirst(): void {
     const [first] = this.#waiting.keys();
     first?.succeed("poll");
   }

@@ -4,6 +4,7 @@ import { badOption, isList, isRecord, reading, shown } from "../../core/argument
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { missingApprovers } from "../../state/approvals.ts";
+import type { GateNews } from "../../state/gate-rows.ts";
 import {
   type Approvals,
   canonicalJson,
@@ -80,7 +81,7 @@ export async function enter(
   const askOn = claim.acrossClusters(ask, isSameWait);
   const wait = async (): Promise<EnterResult> => {
     for (;;) {
-      const { answer, index, askedAtMs } = await askInTurns(claim, gateTopic(name), askOn, dueMsOf);
+      const { answer, index, askedAtMs } = await askInTurns(claim, gateTopic(name), askOn, dueMsOf, isForOne);
       if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return")) {
         claim.endsAt(index);
         return { answer, askedAtMs };
@@ -99,6 +100,12 @@ export async function enter(
       "Wait longer with timeoutMs, or ask again.",
     );
   }
+}
+
+/** One caller at a time gets a gate that is open again. */
+function isForOne(newsOrAnswer: unknown): boolean {
+  const { kind } = newsOrAnswer as GateNews | Answer;
+  return kind === "free" || kind === "open" || kind === "running" || kind === "yours";
 }
 
 /** False if the gate is open now: the action would run unapproved, or beside its first run. */
