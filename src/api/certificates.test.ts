@@ -67,6 +67,23 @@ describe("the certificate of a decision", () => {
     expect(values).toEqual(decisions.map((_, at) => at));
   });
 
+  test("of a repeated call is that of the first", async () => {
+    const group = found(["a", "b", "c", "d"]);
+    const first = await group.submit("yes", { requestId: "one" }).certificate();
+    expect(await group.submit("yes", { requestId: "one" }).certificate()).toEqual(first);
+    expect(await group.certificateOf("one")).toEqual(first);
+  });
+
+  test("is no longer waited for after an abort, but the proposal goes on", async () => {
+    const decision = found(["a", "b", "c", "d"]).submit("yes");
+    const leaving = new AbortController();
+    const certificate = decision.certificate({ signal: leaving.signal });
+    leaving.abort();
+    await expect(certificate).rejects.toMatchObject({ code: "ABORTED", outcome: "unknown" });
+    expect(decision.state).not.toBe("decided");
+    expect(await decision.result()).toBe("yes");
+  });
+
   test("is invalid if any part is changed, and the verdict says why", async () => {
     const [group, others] = [found(["a", "b", "c", "d"]), found(["a", "b", "c", "d"])];
     const certificate = await group.submit("yes").certificate();

@@ -94,13 +94,26 @@ export class LogHandle<S> implements Log<S> {
 
   propose<V extends Plain<V>>(value: V, call?: Call): Promise<V> {
     try {
-      return this.#propose(value, this.#named(checkCall(call)), undefined);
+      return this.#propose(value, this.#named(checkCall(call)), () => value);
     } catch (error) {
       return rejection(error);
     }
   }
 
   submit<V extends Plain<V>>(value: V, call?: Call): Decision<V> {
+    return this.track(value, call, () => {});
+  }
+
+  /** `onApplied` gets the log index at which the value was first decided. */
+  protected track<V extends Plain<V>>(
+    value: V,
+    call: Call | undefined,
+    onApplied: (index: number) => void,
+  ): Decision<V> {
+    const decode = (_answer: Uint8Array, index: number): V => {
+      onApplied(index);
+      return value;
+    };
     let named: CheckedCall;
     try {
       named = this.#named(checkCall(call));
@@ -108,7 +121,7 @@ export class LogHandle<S> implements Log<S> {
       // Return a rejected decision, rather than throw.
       return new LogDecision(this.#client.newRequestId(), () => rejection(error));
     }
-    return new LogDecision(named.requestId, (observed) => this.#propose(value, named, observed));
+    return new LogDecision(named.requestId, (observed) => this.#propose(value, named, decode, observed));
   }
 
   entries<V = Json>(options?: EntriesOptions): AsyncIterable<DecidedEntry<V>> {
@@ -247,10 +260,11 @@ export class LogHandle<S> implements Log<S> {
   #propose<V extends Plain<V>>(
     value: V,
     call: CheckedCall,
-    progressed: ((state: ProgressState) => void) | undefined,
+    decode: (answer: Uint8Array, index: number) => V,
+    progressed?: (state: ProgressState) => void,
   ): Promise<V> {
     try {
-      const command = { machine: proposalsMachine, write: writeBytes, decode: () => value, progressed };
+      const command = { machine: proposalsMachine, write: writeBytes, decode, progressed };
       return this.#client.session.run(command, encodeProposal([value]), call);
     } catch (error) {
       return rejection(error);

@@ -1,12 +1,15 @@
 /** The handle of a PBFT group, with certificates of decisions and evidence against members that lied. */
 import { badOption } from "../core/arguments.ts";
 import { unreachable } from "../core/assert.ts";
+import { isSettled } from "../core/decision.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { decodeAnswer, type Learned, type Plain } from "../state/index.ts";
 import type { CertificateResult } from "../net/gateway.ts";
 import type { FoundEvidence, GroupProofs } from "../agent/proofs/group-proofs.ts";
+import { listenToAbort, stopListeningToAbort } from "../platform/signals.ts";
 import { encodeSigners, type Signers } from "../proofs/roster.ts";
-import { tooOldError } from "./call.ts";
+import { abortedError, tooOldError } from "./call.ts";
+import type { Decision } from "./decision.ts";
 import type { GroupClient } from "./group-client.ts";
 import { learn, LogHandle, type LogHandleOptions } from "./log-face.ts";
 import { checkCall, checkRequestId, type Call, type CheckedWait } from "./options.ts";
@@ -41,10 +44,13 @@ class PbftHandle<S> extends LogHandle<S> implements PbftLog<S> {
   }
 
   override submit<V extends Plain<V>>(value: V, call?: Call): CertifiedDecision<V> {
-    const decision = super.submit(value, call);
-    const certificate = async (wait?: Call): Promise<Uint8Array> => {
-      await decision.result();
-      return this.certificateOf(decision.id, wait);
+    // Not by its id: the group forgets old ids, and then another value may take this one.
+    let index = 0;
+    const decision = this.track(value, call, (applied) => (index = applied));
+    const certificate = async (given?: Call): Promise<Uint8Array> => {
+      const wait = checkCall(given);
+      await resultOf(decision, wait.signal);
+      return certificateAt(this.#client, index, wait);
     };
     return Object.assign(decision, { certificate });
   }
@@ -82,6 +88,20 @@ class PbftHandle<S> extends LogHandle<S> implements PbftLog<S> {
       "Their agents keep evidence against members that lied in their data folders (`quorate evidence`), and the members' keys in cluster.json.",
     );
   }
+}
+
+/** An abort ends only this wait, not the proposal. */
+async function resultOf(decision: Decision<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
+  if (signal === undefined || isSettled(decision.state)) return decision.result();
+  return new Promise((resolve, reject) => {
+    const listener = { aborted: () => reject(abortedError("unknown", decision.id)) };
+    if (signal.aborted) return listener.aborted();
+    listenToAbort(signal, listener);
+    void decision
+      .result()
+      .then(resolve, reject)
+      .finally(() => stopListeningToAbort(signal, listener));
+  });
 }
 
 function checkIndex(index: number): number {
