@@ -239,6 +239,21 @@ describe("a file of decisions", () => {
     expect(first?.note).toContain("above the header in line 3 are skipped");
   });
 
+  test("a title with a comma is skipped above id and value, and reported above other columns", async () => {
+    expect(await decisionsOf("Payments, all\nID,Value\nd-1, 5")).toEqual(
+      await decisionsOf("Payments\nID,Value\nd-1, 5"),
+    );
+    const noteOf = async (text: string) => (await decisionsOf(text))[0]?.note;
+    expect(await noteOf("Payments, all\nto,cents\nbob,5")).toContain("Line 1 is read as the header");
+    expect(await noteOf("fix login\nrename a, b\nship it, then rest")).toContain("in line 2 are skipped");
+    expect(await noteOf("to, cents\nbob, 5")).toBeUndefined();
+    expect(await noteOf("Payments\nto,cents\nbob,5")).toBeUndefined();
+  });
+
+  test("an id that the group would refuse is found before anything is proposed", async () => {
+    expect((await errorOf("id,value\nann,1\n@bob,2")).message).toMatch(/^Line 3 .*starts with "@"/);
+  });
+
   test("with text, each line is a text", async () => {
     expect(await decisionsOf("ann\r\n\r\n1.10\n{\n", true)).toEqual([
       { line: 1, id: undefined, value: "ann" },

@@ -12,6 +12,7 @@ import { entryHeaderBytes } from "../../core/entry.ts";
 import { notDone, QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { utf8Length } from "../../core/text.ts";
+import { checkRequestId } from "../../faces/options.ts";
 import { encodeCommandEnvelope, encodeProposal, type Json } from "../../state/index.ts";
 import { interruption } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
@@ -268,7 +269,12 @@ function idOf(value: Json, line: number, name: string): string | undefined {
       "Shorten it; it is kept as the request id.",
     );
   }
-  return id;
+  try {
+    return checkRequestId("Its id", id);
+  } catch (error) {
+    const { message, hint } = error as QuorateError;
+    throw badLine(name, line, `can't be proposed. ${withoutStop(message)}`, hint, error);
+  }
 }
 
 function badLine(name: string, line: number, what: string, hint: string, cause?: unknown): QuorateError {

@@ -129,39 +129,62 @@ function* rowsOf(
     if (next.done === true) return void parsed(first, firstLine, options);
     [top, topLine] = [next.value, topLine + 1];
   }
-  let header: readonly string[] | undefined;
-  /** If the header has a space after each delimiter, leading spaces in the rows are trimmed, too. */
-  let isSpaced = false;
-  let note: string | undefined;
+  let header: Header | undefined;
+  let hasRows = false;
   // Markdown pads its cells, and has a row of dashes below the header.
   let isMarkdown = /^\s*\|/.test(top);
-  let headerLine = topLine;
   for (const { line, cells: padded } of cellsIn(top, rest, topLine, options)) {
     const isRule: boolean =
-      line === headerLine + 1 &&
+      line === (header?.line ?? topLine) + 1 &&
       (isMarkdown ? /^[-:]+$/ : /^[-:]*---[-:]*$/).test(padded.map((cell) => cell.trim()).join(""));
     isMarkdown ||= isRule;
     if (isRule) continue;
     const cells = isMarkdown ? markdownCells(padded) : padded;
     if (cells.every((cell) => cell.trim() === "")) continue;
-    if (header !== undefined) {
-      const bare = isSpaced ? cells.map((cell) => cell.trimStart()) : cells;
-      if (isSpaced && cells.some((cell) => /^ +"[^"]*$/.test(cell)))
-        throw fail(line, "has a space before a quoted cell", "Remove the spaces after the separators.");
-      yield { line, cells: cellsBelow(header, bare, line, options), note };
-      note = undefined;
-    } else if (isHeader(cells)) {
-      [header, headerLine] = [cells.map((name) => name.trim()), line];
-      const folded = header.map((name) => (/^(id|value)$/i.test(name) ? name.toLowerCase() : name));
-      const twice = folded.find((name, at) => name !== "" && folded.indexOf(name) < at);
-      if (twice !== undefined) throw fail(line, `has two columns named ${shownText(twice)}`, tableHint);
-      // Several lines above it may as well be the start of a plain list.
-      if (titleLines > 1)
-        note = `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
-      isSpaced = cells.slice(1).every((name) => name.startsWith(" "));
+    if (header === undefined || (!hasRows && isTitleAbove(header, cells))) {
+      if (isHeader(cells)) header = headerOf(cells, line, options);
+      continue;
     }
+    const note = hasRows ? undefined : doubtAbout(header, titleLines, cells);
+    yield { line, cells: cellsBelow(header, cells, line, options), note };
+    hasRows = true;
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
+}
+
+interface Header {
+  readonly names: readonly string[];
+  readonly line: number;
+  /** It has a space after each delimiter. Then leading spaces in the rows are trimmed, too. */
+  readonly isSpaced: boolean;
+}
+
+function headerOf(cells: readonly string[], line: number, { fail }: RecordOptions): Header {
+  const names = cells.map((name) => name.trim());
+  const folded = names.map((name) => (/^(id|value)$/i.test(name) ? name.toLowerCase() : name));
+  const twice = folded.find((name, at) => name !== "" && folded.indexOf(name) < at);
+  if (twice !== undefined) throw fail(line, `has two columns named ${shownText(twice)}`, tableHint);
+  return { names, line, isSpaced: cells.slice(1).every((name) => name.startsWith(" ")) };
+}
+
+/** A title with a comma looks like a header. We know better if the next row has the usual names. */
+function isTitleAbove({ names }: Header, cells: readonly string[]): boolean {
+  const has = (row: readonly string[], name: string): boolean =>
+    row.some((cell) => cell.trim().toLowerCase() === name);
+  return has(cells, "id") && has(cells, "value") && !has(names, "id");
+}
+
+/** A warning if the header may as well be a title, or a sentence in a plain list. Those have a space after each comma. */
+function doubtAbout(
+  { line, isSpaced }: Header,
+  titleLines: number,
+  firstRow: readonly string[],
+): string | undefined {
+  if (titleLines > (isSpaced ? 0 : 1))
+    return `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
+  if (isSpaced && !firstRow.some((cell) => cell.startsWith(" ")))
+    return `Line ${line} is read as the header. If it is a title, remove it.`;
+  return undefined;
 }
 
 /** Trims them, and joins those that an escaped `|` has split. */
@@ -176,11 +199,14 @@ function markdownCells(padded: readonly string[]): readonly string[] {
 const tableHint = "Give the columns names in a first row, like: id,value";
 
 function cellsBelow(
-  header: readonly string[],
-  cells: readonly string[],
+  { names: header, isSpaced }: Header,
+  given: readonly string[],
   line: number,
   { fail, skipsRowNames = false }: RecordOptions,
 ): Readonly<Record<string, string>> {
+  if (isSpaced && given.some((cell) => /^ +"[^"]*$/.test(cell)))
+    throw fail(line, "has a space before a quoted cell", "Remove the spaces after the separators.");
+  const cells = isSpaced ? given.map((cell) => cell.trimStart()) : given;
   const first = skipsRowNames ? header.findIndex((name) => name !== "") : 0;
   const extra = cells.find((cell, at) => at >= first && cell.trim() !== "" && (header[at] ?? "") === "");
   if (extra !== undefined)
