@@ -335,12 +335,18 @@ test.each([";", "\t"])("a comma in a column's name does not win over %j", async 
 
 test.each([
   "id | value\n--- | ---\na | x\\|y\n",
+  "id | value\n:-: | -\na | x\\|y\n",
   "Here they are, as asked:\n\n| id | value |\n|---|---|\n| a | x\\|y |\n",
 ])("the Markdown table %j has one decision", async (content) => {
   expect(await decisionsOf(content)).toMatchObject([{ id: "a", value: "x|y" }]);
 });
 
+test("a row of dashes in a CSV file is a decision", async () => {
+  expect(await decisionsOf("a,b,c\n-,-,-\nx,y,z\n")).toHaveLength(2);
+});
+
 test.each([
+  ["| a | b |\n|---|---|\n| 1 | 2 |\n\n| c | d |\n|---|---|\n", "Line 5 of d.jsonl begins another table"],
   ["to,subject\nann,1\nto,subject\nbob,2\n", "Line 3 of d.jsonl repeats the header"],
   ['name, city, zip\nann, "Paris, TX"\n', "Line 2 of d.jsonl has a space before a quoted cell"],
 ])("the table %j is refused", async (content, words) => {

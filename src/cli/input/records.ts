@@ -119,26 +119,21 @@ function* rowsOf(
   options: RecordOptions,
 ): FileRecords {
   const { fail, isHeader = (cells) => cells.filter((cell) => cell.trim() !== "").length > 1 } = options;
-  // Skip a title: it would keep Papa from detecting the delimiter.
-  let [top, topLine] = [first, firstLine];
-  let titleLines = 0;
-  while (!/[,;|\t]/.test(top)) {
-    if (top.trim() !== "") titleLines += 1;
-    const next = rest.next();
-    // Without any delimiter it is not a table: say what is wrong with it as JSON.
-    if (next.done === true) return void parsed(first, firstLine, options);
-    [top, topLine] = [next.value, topLine + 1];
-  }
+  const start = belowTitle(first, rest, firstLine);
+  // Without any delimiter it is not a table: say what is wrong with it as JSON.
+  if (start === undefined) return void parsed(first, firstLine, options);
+  const { top, topLine, titleLines } = start;
   let header: Header | undefined;
   let hasRows = false;
   // Markdown pads its cells, and has a row of dashes below the header.
   let isMarkdown = /^\s*\|/.test(top);
-  for (const { line, cells: padded } of cellsIn(top, rest, topLine, options)) {
-    const isRule: boolean =
-      line === (header?.line ?? topLine) + 1 &&
-      (isMarkdown ? /^[-:]+$/ : /^[-:]*---[-:]*$/).test(padded.map((cell) => cell.trim()).join(""));
-    isMarkdown ||= isRule;
-    if (isRule) continue;
+  for (const { line, cells: padded, delimiter } of cellsIn(top, rest, topLine, options)) {
+    if (delimiter === "|" && line === (header?.line ?? topLine) + 1 && isRule(padded, /^:?-+:?$/)) {
+      isMarkdown = true;
+      continue;
+    }
+    if (isMarkdown && isRule(padded, /^:?-{3,}:?$/))
+      throw fail(line - 1, "begins another table", "Give one table, with one header.");
     const cells = isMarkdown ? markdownCells(padded) : padded;
     if (cells.every((cell) => cell.trim() === "")) continue;
     if (header === undefined || (!hasRows && isTitleAbove(header, cells))) {
@@ -150,6 +145,18 @@ function* rowsOf(
     hasRows = true;
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
+}
+
+/** Skips to the first line with a delimiter. A title would keep Papa from detecting that. */
+function belowTitle(first: string, rest: Iterator<string, void>, firstLine: number) {
+  let [top, topLine, titleLines] = [first, firstLine, 0];
+  while (!/[,;|\t]/.test(top)) {
+    if (top.trim() !== "") titleLines += 1;
+    const next = rest.next();
+    if (next.done === true) return undefined;
+    [top, topLine] = [next.value, topLine + 1];
+  }
+  return { top, topLine, titleLines };
 }
 
 interface Header {
@@ -185,6 +192,11 @@ function doubtAbout(
   if (isSpaced && !firstRow.some((cell) => cell.startsWith(" ")))
     return `Line ${line} is read as the header. If it is a title, remove it.`;
   return undefined;
+}
+
+function isRule(padded: readonly string[], dashes: RegExp): boolean {
+  const cells = padded.map((cell) => cell.trim()).filter((cell) => cell !== "");
+  return cells.length > 0 && cells.every((cell) => dashes.test(cell));
 }
 
 /** Trims them, and joins those that an escaped `|` has split. */
@@ -237,7 +249,11 @@ function* cellsIn(
   rest: Iterator<string, void>,
   firstLine: number,
   { name, fail }: RecordOptions,
-): Generator<{ readonly line: number; readonly cells: readonly string[] }, void, undefined> {
+): Generator<
+  { readonly line: number; readonly cells: readonly string[]; readonly delimiter: string },
+  void,
+  undefined
+> {
   const held = [first];
   let line = firstLine;
   let delimiter: string | undefined;
@@ -265,7 +281,7 @@ function* cellsIn(
     const batchLine = line;
     for (const cells of isLast ? rows : rows.slice(0, -1)) {
       if (cells === misquoted) throw fail(line, "has a quote that does not enclose its cell", quoteHint);
-      yield { line, cells };
+      yield { line, cells, delimiter };
       line += 1 + newlinesIn(cells.join(""));
     }
     held.splice(0, line - batchLine);
