@@ -238,7 +238,7 @@ function changing<Given extends readonly unknown[]>(
 }
 
 /** A change builds on the plan before it. Without its newcomers, the rest of a `replace` would happen at once, and cost a voter. */
-function refuseHalfTakeBack(status: Status, roles: MemberRoles): void {
+export function refuseHalfTakeBack(status: Status, roles: MemberRoles): void {
   const members = membersIn(status);
   const joining = members.filter(({ part }) => part === "joining");
   const isDropped = ({ id }: Member): boolean => Object.hasOwn(roles, id) && roles[id] !== "voter";
@@ -247,10 +247,15 @@ function refuseHalfTakeBack(status: Status, roles: MemberRoles): void {
     .filter(({ id, part }) => part === "leaving" && !Object.hasOwn(roles, id))
     .map(({ id }) => id);
   if (leaving.length === 0) return;
+  // A swap keeps only one. Unlike `promote`, it also works if that one is down.
+  const takeBack =
+    leaving.length === 1 && joining.length === 1
+      ? `To take both back: quorate members replace ${joining[0]!.id} ${leaving[0]}=HOST:PORT`
+      : `To take that back too, first run: quorate members promote ${leaving.join(" ")}`;
   throw refusal(
     "BAD_OPTION",
     `The same change takes the vote of ${leaving.join(", ")}, which would then happen at once.`,
-    `To take both back: quorate members replace ${joining[0]!.id} ${leaving[0]}=HOST:PORT. Otherwise name all of them here.`,
+    `${takeBack}. Otherwise name all of them here.`,
   );
 }
 

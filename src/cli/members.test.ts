@@ -1,0 +1,13 @@
+/** The hints of `quorate members`. `test/cli/members.test.ts` has the command on real processes. */
+import { expect, test } from "vitest";
+import { refuseHalfTakeBack } from "./members.ts";
+
+test.each([
+  [["a", "b", "e"], ["c", "d"], "members promote c d"],
+  [["a", "b", "c", "e"], ["d"], "members replace e d="],
+])("with the plan %j, the way to take back e keeps %j", (next, _, command) => {
+  const status = { members: ["a", "b", "c", "d"], learners: ["e"], next, peers: [] };
+  expect(() => refuseHalfTakeBack(status as never, { e: "removed" })).toThrow(
+    expect.objectContaining({ failure: expect.objectContaining({ hint: expect.stringContaining(command) }) }),
+  );
+});
