@@ -71,7 +71,7 @@ describe("changeMembers", () => {
     expect(other.status().members).not.toContain(id);
   });
 
-  const planned = { last: 5, committed: 5, members: ["a"], learners: ["d", "e"], next: ["a", "d"] };
+  const planned = { term: 1, last: 5, committed: 5, members: ["a"], learners: ["d", "e"], next: ["a", "d"] };
 
   test("does not wait for the plan of other members", async () => {
     const { gateway, log } = faked();
@@ -84,10 +84,11 @@ describe("changeMembers", () => {
   });
 
   test.each([
-    ["ends if a later change takes its committed plan back", 5, 6, "REJECTED", 0],
-    ["orders again if an election drops its plan", 4, 6, "TIMEOUT", 1],
-    ["waits for an agent that lacks its committed plan", 5, 4, "TIMEOUT", 0],
-  ])("%s", async (_, committed, later, code, orders) => {
+    ["ends if a later change takes its committed plan back", 5, 2, 6, "REJECTED", 0],
+    ["ends if that happens before it has seen the commit", 4, 1, 6, "REJECTED", 0],
+    ["orders again if an election drops its plan", 4, 2, 6, "TIMEOUT", 1],
+    ["waits for an agent that lacks its committed plan", 5, 1, 4, "TIMEOUT", 0],
+  ])("%s", async (_, committed, term, later, code, orders) => {
     const { gateway, clock, log } = faked();
     gateway.currentStatus = { ...planned, committed } as never;
     const ended = rejectionOf(log.changeMembers({ d: "voter" }, { timeoutMs: 20_000 }));
@@ -96,7 +97,7 @@ describe("changeMembers", () => {
     for (let ms = 0; ms <= 20_000; ms += 100) {
       await Promise.resolve();
       if (ms === 5000)
-        gateway.currentStatus = { last: 6, committed: later, members: ["a"], learners: [] } as never;
+        gateway.currentStatus = { term, last: 6, committed: later, members: ["a"], learners: [] } as never;
       ordersMax = Math.max(ordersMax, gateway.orders.length);
       clock.advance(100);
     }

@@ -33,6 +33,8 @@ export class MemberOrder {
   #completeStatus: GroupStatus | undefined;
   /** The log holds the plan at or before this index. Undefined until a status shows it. */
   #plan: { readonly through: number; readonly isCommitted: boolean } | undefined;
+  /** The term that we knew at our last order. As long as it lasts, no election has dropped the plan. */
+  #orderedInTerm: number | undefined;
   /** Our agent has been a member. Without that, we could not tell a removed agent from one that has yet to join. */
   #wasMember = false;
   #cancel: Cancel | undefined;
@@ -60,6 +62,7 @@ export class MemberOrder {
 
   #order(done: (step: MemberOrderStep) => void): void {
     this.#awaitsAnswer = true;
+    this.#orderedInTerm = this.#gateway.status()?.term;
     this.#cancel = this.#gateway.order({ kind: "members", change: this.#change }, (result) => {
       this.#awaitsAnswer = false;
       if (result.kind === "accepted") {
@@ -97,7 +100,9 @@ export class MemberOrder {
     // Our agent is gone, or has yet to get the plan.
     if (plan?.isCommitted === true && (status?.committed ?? 0) < plan.through) return undefined;
     this.#plan = undefined;
-    return plan?.isCommitted === true ? "takenBack" : undefined;
+    if (plan === undefined || status === undefined) return undefined;
+    const isSameTerm = status.term === this.#orderedInTerm && status.last > plan.through;
+    return plan.isCommitted || isSameTerm ? "takenBack" : undefined;
   }
 }
 
