@@ -1,25 +1,27 @@
 /** How a person's answer at a prompt is read. `test/cli/vote.test.ts` has the prompt itself. */
 import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { askInTerminal, wordsOf } from "./ask-person.ts";
+import { askPerson, wordsOf } from "./ask-person.ts";
 
-test("one line answers one question", async () => {
-  const stdin = new PassThrough();
+test("one line answers one question, and a typo repeats that question", async () => {
+  const stdin = Object.assign(new PassThrough(), { isTTY: true });
   vi.spyOn(process, "stdin", "get").mockReturnValue(stdin as never);
   const shown = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   onTestFinished(() => void vi.restoreAllMocks());
   const { signal } = new AbortController();
   const answers = ["First?", "Second?"].map(async (question) =>
-    askInTerminal({ question, choices: ["yes", "no"], signal }),
+    askPerson({ question, choices: ["yes", "no"], signal }),
   );
   for (const [question, answer] of [
+    ["First?", "yse"],
     ["First?", "yes"],
     ["Second?", "no"],
   ]) {
     await expect.poll(() => shown.mock.calls.join()).toContain(question);
+    shown.mockClear();
     stdin.write(`${answer}\n`);
   }
-  expect(await Promise.all(answers)).toEqual([["yes"], ["no"]]);
+  expect(await Promise.all(answers)).toEqual(["yes", "no"]);
 });
 
 test.each([

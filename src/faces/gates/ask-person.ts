@@ -13,25 +13,25 @@ export interface TerminalQuestion {
 /** A voter for a panel: shows the question and its choices on stderr, and reads lines from stdin until one is a valid choice. */
 export const askPerson: Voter = async ({ question, choices, signal }) => {
   if (!process.stdin.isTTY) throw new Error("nobody can be asked, because stdin is not a terminal");
-  for (;;) {
-    const words = await askInTerminal({ question, choices, signal });
-    if (words === undefined) throw new Error("nobody answered");
-    const [choice = ""] = words;
-    if (words.length === 1 && choices.includes(choice)) return choice;
-  }
+  const answer = earlier.then(async () => askForChoice({ question, choices, signal }));
+  earlier = answer.catch(() => {});
+  return answer;
 };
 
 /** Ends when all earlier questions are answered. Two open at once would both read the same line. */
 let earlier: Promise<unknown> = Promise.resolve();
 
-/** The words of the answer, with the numbers of rows replaced by their choices. Undefined if nobody answers. */
-export async function askInTerminal(asked: TerminalQuestion): Promise<readonly string[] | undefined> {
-  const answer = earlier.then(async () => (asked.signal.aborted ? undefined : askNow(asked)));
-  earlier = answer.catch(() => {});
-  return answer;
+async function askForChoice(asked: TerminalQuestion): Promise<string> {
+  for (;;) {
+    const words = asked.signal.aborted ? undefined : await askInTerminal(asked);
+    if (words === undefined) throw new Error("nobody answered");
+    const [choice = ""] = words;
+    if (words.length === 1 && asked.choices.includes(choice)) return choice;
+  }
 }
 
-async function askNow(asked: TerminalQuestion): Promise<readonly string[] | undefined> {
+/** The words of the answer, with the numbers of rows replaced by their choices. Undefined if nobody answers. */
+export async function askInTerminal(asked: TerminalQuestion): Promise<readonly string[] | undefined> {
   const { question, choices, range = "", signal } = asked;
   const rows = numberedRows(choices);
   const lines = [question, ...choices.map((choice, at) => `  ${rows.size > 0 ? at + 1 : "-"}  ${choice}`)];
