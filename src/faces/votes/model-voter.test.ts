@@ -43,6 +43,7 @@ describe("a model", () => {
     [200, '{"choices":[{"finish_reason":"length","message":{"content":"merge"}}]}', "cut off"],
     [200, '{"choices":[{"finish_reason":"content_filter","message":{"content":"merge"}}]}', "cut off"],
     [200, '{"choices":[{"finish_reason":"abort","message":{"content":"merge"}}]}', "cut off"],
+    [200, '{"choices":[{"finish_reason":"MAX_TOKENS","message":{"content":"merge"}}]}', "cut off"],
     [200, "<html>", "JSON"],
   ])("abstains when its server answers %i %s", async (status, answer, reason) => {
     const { outcome } = await asked(status, answer);
@@ -53,6 +54,8 @@ describe("a model", () => {
   it("needs an address", () => {
     expect(() => modelVoter({ address: "localhost", model: "tiny" })).toThrow("is at");
     expect(() => modelVoter({ address: "http://ann:secret@a", model: "tiny" })).toThrow("has a login");
+    expect(() => modelVoter({ address: "http://ann:sec/ret@a", model: "tiny" })).toThrow("has a login");
+    expect(() => modelVoter({ address: "http://a", model: "tiny", apiKey: "sec\0ret" })).toThrow("control");
     const instructions = ["Be brief.", "Be fair."] as unknown as string;
     expect(() => modelVoter({ address: "http://a", model: "tiny", instructions })).toThrow("not a text");
   });

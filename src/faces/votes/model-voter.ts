@@ -28,18 +28,20 @@ const checkModel = checker("a model", like, {
 /** Throws `BAD_OPTION`. */
 export function modelVoter(options: ModelVoterOptions): Voter {
   const { address = "", model, apiKey, instructions = "" } = checkModel(options);
-  if (!/^https?:\/\/\S+$/.test(address) || model === undefined)
-    throw badOption(`The model ${shown(model)} is at ${shown(address)}.`, `Give ${like}.`);
+  const key = apiKey?.trim();
+  const hasLogin = URL.canParse(address) ? /^\w+:\/\/[^/]*@/.test(address) : address.includes("@");
   // `fetch` would refuse both, with an error that quotes the secret.
-  if (/^\w+:\/\/[^/]*@/.test(address) || /[\r\n]/.test(apiKey?.trim() ?? ""))
+  if (hasLogin || /\p{Cc}/u.test(key ?? ""))
     throw badOption(
-      "The address has a login, or the apiKey a line break.",
+      "The address has a login, or the apiKey a control character.",
       "Give the key as apiKey, in one line.",
     );
+  if (!/^https?:\/\/\S+$/.test(address) || model === undefined)
+    throw badOption(`The model ${shown(model)} is at ${shown(address)}.`, `Give ${like}.`);
   const url = `${address.replace(/\/+$/, "")}/chat/completions`;
   const headers = {
     "content-type": "application/json",
-    ...(apiKey !== undefined && { authorization: `Bearer ${apiKey}` }),
+    ...(key !== undefined && { authorization: `Bearer ${key}` }),
   };
   return async ({ question, choices, signal }) => {
     const content = [
@@ -61,7 +63,7 @@ export function modelVoter(options: ModelVoterOptions): Voter {
 }
 
 /** Servers have their own words for a good end, so we list the bad ones. */
-const cutOff = /length|filter|abort|error|insufficient/;
+const cutOff = /length|max_tokens|filter|abort|error|insufficient/i;
 
 function answerIn(text: string): string {
   const answer: unknown = JSON.parse(text);

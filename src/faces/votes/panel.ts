@@ -84,7 +84,7 @@ const checkPanel = checker("a panel", like, {
 
 const checkAsk = checker("a question", "{ signal }", { signal: checkSignal });
 
-/** Throws `BAD_OPTION`. */
+/** Throws `BAD_OPTION`, and `BAD_VALUE` for a rule that is not plain data. */
 export function createPanel(options: PanelOptions): Panel {
   const {
     choices,
