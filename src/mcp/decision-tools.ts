@@ -148,16 +148,16 @@ function askedFor({ choices, rule, number }: MotionState): string {
   return (rule === "approval" || rule === "schulze" ? how[rule] : "") + choices.join(" | ");
 }
 
-/** Notes the question. Returns a warning if the model has seen another under this name. */
+/** Notes the vote. Returns a warning if the model has seen another under this name. */
 function ifReplaced(
-  { questions }: ToolContext["session"],
-  { name, question }: MotionState,
+  { votes }: ToolContext["session"],
+  { name, openedAt, question }: MotionState,
 ): string | undefined {
-  const seen = questions.get(name) ?? question;
-  questions.set(name, question);
-  return seen === question
+  const seen = votes.get(name) ?? openedAt;
+  votes.set(name, openedAt);
+  return seen === openedAt
     ? undefined
-    : oneLine(`The vote that you know as ${name} is gone. It now asks: ${question}`);
+    : oneLine(`The vote that you know as ${name} is gone. A new one asks: ${question}`);
 }
 
 export const voteTools: readonly Tool[] = [
@@ -173,7 +173,8 @@ export const voteTools: readonly Tool[] = [
     run: async ({ name, ...motion }, { session }) => {
       const { kind } = await session.state.motions.open(name, motion);
       if (kind === "argumentsDiffer") return `${name} is another question: choose another name.`;
-      session.questions.set(name, motion.question);
+      const opened = await session.state.motions.get(name);
+      session.votes.set(name, opened?.question === motion.question ? opened.openedAt : -1);
       return `${name} is ${kind}. Call vote_result.`;
     },
   }),
@@ -190,7 +191,7 @@ export const voteTools: readonly Tool[] = [
       if (name === undefined && choice !== undefined) return "Not counted: give the name of the vote.";
       if (name === undefined || choice === undefined) {
         const open = await motions.list({ mine: true });
-        for (const motion of open) session.questions.set(motion.name, motion.question);
+        for (const motion of open) session.votes.set(motion.name, motion.openedAt);
         const lines = open.map((motion) =>
           oneLine(`${motion.name}: ${motion.question} (${askedFor(motion)})`),
         );

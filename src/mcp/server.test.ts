@@ -150,14 +150,15 @@ test.each([
 });
 
 test.each(["vote_cast", "vote_result"])(
-  "%s does not act on another question that took the name",
+  "%s does not act on another vote that took the name",
   async (name) => {
+    let openedAt = 0;
     const motions = {
       open: async () => ({ kind: "open" }),
-      get: async () => ({ name: "m", question: "Drop the table?" }),
+      get: async () => ({ name: "m", question: "Drop the table?", openedAt: (openedAt += 1) }),
     };
-    const session = { state: { motions }, questions: new Map() };
-    await run("vote_open", { name: "m", question: "Fix the typo?" }, session);
+    const session = { state: { motions }, votes: new Map() };
+    await run("vote_open", { name: "m", question: "Drop the table?" }, session);
     expect(await run(name, { name: "m", choice: "yes" }, session)).toMatch(/^No.* is gone.*Drop the table/);
   },
 );

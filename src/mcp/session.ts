@@ -49,8 +49,8 @@ export class ToolSession {
   /** The model may still report them: the group knows whether another worker has had them since. */
   readonly lostTasks: Map<number, Task> = new Map();
   readonly gates: Map<string, OpenGate> = new Map();
-  /** By a vote's name: the question that the model has seen. Another vote may take the name between its calls. */
-  readonly questions: Map<string, string> = new Map();
+  /** By a vote's name: `openedAt` of the vote that the model has seen. Another may take the name between its calls. */
+  readonly votes: Map<string, number> = new Map();
   readonly beginning: Set<string> = new Set();
   /** The last gate at which `once_begin` failed. The client resends its withdrawal until the group gets it. */
   failedGate: string | undefined;
