@@ -32,7 +32,7 @@ export function logCommand(context: CommandContext): Command {
     .option("--by <name>", "only commands of this name, given or proven")
     .option("-f, --follow", "keep showing new commands until Ctrl-C")
     .option("--group <name>", "the group", groupDefault)
-    .option("--all", "also renewals and other routine");
+    .option("--all", "also renewals and other routine, as always for states with names of your own");
   return useGroup(context, command, async ({ log, call }, prefix: string, options: LogOptions) => {
     const { from, by, follow, all } = options;
     const isWanted = ({ state, command: name, names, proposer, proven }: LoggedCommand): boolean =>
