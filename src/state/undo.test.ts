@@ -276,6 +276,24 @@ it.each([
   expect(shared[column]).toBe(before);
 });
 
+it("a long `push` checks each element for holes once", () => {
+  using checked = vi.spyOn(Object, "hasOwn");
+  changeAtomically([], (view) => (view as number[]).push(...Array.from({ length: 200 }, () => 1)));
+  expect(checked.mock.calls.length).toBeLessThan(10 * 200);
+});
+
+it("a loop that replaces a list logs only the first one, and is undone", () => {
+  const data = { list: [1, 2, 3], n: 0 };
+  using written = vi.spyOn(Array.prototype, "toReversed");
+  const drain = (view: typeof data): never => {
+    while (view.list.length > 0) view.list = view.list.slice(1);
+    throw new Error("stop");
+  };
+  expect(() => changeAtomically(data, (view) => drain(view as typeof data))).toThrow("stop");
+  expect(written.mock.contexts[0]).toHaveLength(1);
+  expect(JSON.stringify(data)).toBe('{"list":[1,2,3],"n":0}');
+});
+
 it("a loop of `shift` logs each element once, and is undone", () => {
   const list = Array.from({ length: 100 }, (_, at) => at);
   const data = { list: [...list] };

@@ -49,11 +49,13 @@ export function readOnly<T>(data: object, run: (view: object) => T): T {
 class UndoRecorder implements ProxyHandler<object> {
   readonly #mode: "read" | "write";
   readonly #undoLog: UndoEntry[] = [];
-  /** The elements of each array that are in the undo log. */
-  #loggedElements: Map<object, Set<string>> | undefined;
-  readonly #views = new Map<object, object>();
+  /** Keys that are in the undo log, of those that we log only once. */
+  #loggedKeys: Map<object, Set<string>> | undefined;
+  /** By array: from this index on, it has no holes. */
+  #wholeFrom: Map<object, number> | undefined;
+  /** Weak, because a loop may replace a large array many times. */
+  readonly #viewed = new WeakMap<object, { readonly view: object; readonly depth: number }>();
   readonly #dataOf = new WeakMap<object, object>();
-  readonly #depths = new Map<object, number>();
   #inherited: InheritedFunctions | undefined;
   #ended = false;
 
@@ -63,12 +65,11 @@ class UndoRecorder implements ProxyHandler<object> {
 
   /** The view of this object, always the same one, so that `a === a` holds. */
   view(data: object, depth: number): object {
-    const known = this.#views.get(data);
-    if (known !== undefined) return known;
+    const known = this.#viewed.get(data);
+    if (known !== undefined) return known.view;
     const view = new Proxy(data, this);
-    this.#views.set(data, view);
+    this.#viewed.set(data, { view, depth });
     this.#dataOf.set(view, data);
-    this.#depths.set(data, depth);
     return view;
   }
 
@@ -77,7 +78,7 @@ class UndoRecorder implements ProxyHandler<object> {
     this.#inherited?.restore();
     const settled = new Map<object, Set<string>>();
     for (const { target, key, before } of this.#undoLog) {
-      if (Array.isArray(target)) checkHoles(target as unknown[], key, before);
+      if (Array.isArray(target)) this.#checkHoles(target as unknown[], key, before);
       const keys = settled.get(target) ?? new Set();
       settled.set(target, keys);
       if (keys.has(key) || !Object.hasOwn(target, key) || (Array.isArray(target) && key === "length"))
@@ -88,7 +89,7 @@ class UndoRecorder implements ProxyHandler<object> {
         delete (target as Container)[key];
         continue;
       }
-      const depth = this.#depths.get(target);
+      const depth = this.#viewed.get(target)?.depth;
       assert(depth !== undefined, "what was written was viewed");
       if (depth >= limits.jsonDepthMax)
         throw new NotPlainError(`The state is nested more than ${limits.jsonDepthMax} deep.`);
@@ -118,7 +119,7 @@ class UndoRecorder implements ProxyHandler<object> {
     if (typeof value !== "object" || value === null || this.#dataOf.has(value)) return value;
     // A key from a client may be `__proto__`: writes through it would change every object of the process.
     if (!Object.hasOwn(target, key)) return key === "__proto__" ? undefined : value;
-    return this.view(value, (this.#depths.get(target) ?? 0) + 1);
+    return this.view(value, (this.#viewed.get(target)?.depth ?? 0) + 1);
   }
 
   getOwnPropertyDescriptor(target: object, key: PropertyKey): PropertyDescriptor | undefined {
@@ -129,7 +130,7 @@ class UndoRecorder implements ProxyHandler<object> {
   set(target: object, key: PropertyKey, value: unknown): boolean {
     const name = this.#checkWrite(target, key);
     if (Array.isArray(target) && name === "length") this.#logShortening(target as unknown[], value);
-    this.#logUndo(target, name);
+    if (!this.#replacesAgain(target, name)) this.#logUndo(target, name);
     setOwn(target, name, this.#unwrapped(value));
     return true;
   }
@@ -175,12 +176,28 @@ class UndoRecorder implements ProxyHandler<object> {
   }
 
   /** Each `shift` writes all elements again. If we logged every write, a loop of them would take quadratic memory. */
-  #isFirstWrite(array: object, key: string): boolean {
-    const logged = (this.#loggedElements ??= new Map<object, Set<string>>());
-    const keys = logged.get(array) ?? new Set<string>();
+  #isFirstWrite(target: object, key: string): boolean {
+    const logged = (this.#loggedKeys ??= new Map<object, Set<string>>());
+    const keys = logged.get(target) ?? new Set<string>();
     if (keys.has(key)) return false;
-    logged.set(array, keys.add(key));
+    logged.set(target, keys.add(key));
     return true;
+  }
+
+  /** So would a loop of `s.list = s.list.slice(1)`. We still log each new or deleted key, because that decides their order. */
+  #replacesAgain(target: object, key: string): boolean {
+    if (Array.isArray(target) || !Object.hasOwn(target, key)) return false;
+    return typeof (target as Container)[key] === "object" && !this.#isFirstWrite(target, key);
+  }
+
+  /** Rejects arrays with holes, which JSON would fill. Checks only where a hole may be new. */
+  #checkHoles(target: unknown[], key: string, before: unknown): void {
+    const to = this.#wholeFrom?.get(target) ?? target.length;
+    const from = Math.min(Number(key === "length" ? before : key), to);
+    if (key === "length") (this.#wholeFrom ??= new Map()).set(target, from);
+    for (let at = from; at < (key === "length" ? to : Math.min(from + 1, to)); at++) {
+      if (!Object.hasOwn(target, at)) throw new NotPlainError("An array of the state has a hole.");
+    }
   }
 
   /** A shorter length drops elements without calling `deleteProperty`. */
@@ -192,15 +209,6 @@ class UndoRecorder implements ProxyHandler<object> {
   /** The data behind a view. We store that, because it is faster to copy, and commands in old logs rely on what `indexOf` then returns. */
   #unwrapped(value: unknown): unknown {
     return typeof value === "object" && value !== null ? (this.#dataOf.get(value) ?? value) : value;
-  }
-}
-
-/** Rejects arrays with holes, which JSON would fill. Checks only where a hole may be new. */
-function checkHoles(target: unknown[], key: string, before: unknown): void {
-  const from = key === "length" ? Math.min(Number(before), target.length) : Number(key);
-  const to = key === "length" ? target.length : Math.min(from + 1, target.length);
-  for (let at = from; at < to; at++) {
-    if (!Object.hasOwn(target, at)) throw new NotPlainError("An array of the state has a hole.");
   }
 }
 
