@@ -20,7 +20,7 @@ groups:
         expr: max by (job, group, member) (quorate_member_lag_entries) > 1000
         for: 2m
         annotations:
-          summary: "{{ $labels.member }} is {{ $value }} entries behind in {{ $labels.group }}."
+          summary: "{{ $labels.member }} is {{ $value }} entries (with pbft: batches) behind in {{ $labels.group }}."
       - alert: QuorateMemberStopped
         expr: quorate_member_stopped == 1
         annotations:

@@ -26,7 +26,7 @@ async function requireTurn({ log, call }: OpenLog, to: string): Promise<void> {
   await log.ready(call);
   const { mechanism, members, leader = "" } = log.status();
   const next = members[(members.indexOf(leader) + 1) % members.length];
-  if (mechanism !== "pbft" || leader === "" || to === next) return;
+  if (mechanism !== "pbft" || leader === "" || to === leader || to === next) return;
   throw usageFailure(
     `With pbft the members lead in turn: after ${leader} comes ${next}.`,
     "Leave out --to, and repeat the command until the one you want leads.",

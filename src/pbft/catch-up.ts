@@ -81,6 +81,7 @@ function isUpToDate(state: PbftState): boolean {
 export function receiveStatus(state: PbftState, peer: Peer, status: Status): void {
   peer.status = status;
   peer.isCutOff = false;
+  if (peer.place === primaryOf(state)) state.doubtsPrimary = false;
   if (status.asks) state.send(peer.place, statusOf(state, false), "urgent");
   if (state.now.monotonic - peer.helpedAt < state.statusInterval / 2) return;
   peer.helpedAt = state.now.monotonic;
@@ -187,6 +188,7 @@ function askForDecisions(state: PbftState, wait: number): void {
 /** No answer comes over a broken link, so wait for none (B24). */
 export function linkBroke(state: PbftState, peer: Peer): void {
   peer.isCutOff = true;
+  if (peer.place === primaryOf(state)) state.doubtsPrimary = true;
   if (peer.place === state.askedPlace) state.answerDue = state.now.monotonic;
 }
 

@@ -49,6 +49,7 @@ import {
 import { executeDecided } from "./execution.ts";
 import { checkingFounders } from "./founders.ts";
 import type { PbftMessage, PbftPromise, PbftProtocol, PbftRecord, ReplicaIndex } from "./messages.ts";
+import { startClock } from "./new-clock.ts";
 import type { PbftOptions } from "./options.ts";
 import { order, receiveBatch, receivePrePrepare, takeOver } from "./ordering.ts";
 import {
@@ -282,7 +283,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const state = this.#state.begin(now, out);
     const changed = state.peers[state.placeOf(id)];
     if (!up && changed !== undefined) linkBroke(state, changed);
-    if (!up || !state.woken) return;
+    if (!state.woken) return;
+    if (!up) return this.#finish();
     state.transit.clear();
     state.answerDue = now.monotonic;
     // The time without a link says nothing about its speed.
@@ -337,8 +339,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const state = this.#state.begin(now, out);
     if (!state.isPrimary || !state.woken) return notLeader(this.leader);
     const view = (state.view + 1) as Term;
-    const next = state.members[primaryOf(state, view)]!.id;
-    if (next === state.self || (to !== undefined && to !== next)) {
+    const next = state.peers[primaryOf(state, view)]!;
+    if (next.id === state.self || (to !== undefined && (to !== next.id || next.isCutOff))) {
       return { kind: "notReady", agents: to === undefined ? [] : [to] };
     }
     startViewChange(state, view);
@@ -398,6 +400,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
     proveBase(state);
     // Reads come first: they may submit a request, which would otherwise wait for the next input.
     advanceReads(state);
+    startClock(state);
     order(state);
     state.delivery.deliverThrough(state.log.last);
     state.log.trim(state.limits.logTailBytesMax, state.delivery.delivered);

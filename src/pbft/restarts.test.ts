@@ -145,7 +145,8 @@ describe("after a restart", () => {
     expect(after).toMatchObject({ first: startsBehind + 1 });
     expect(member.core.status().last).toBeGreaterThan(startsBehind);
     member.restart().settle();
-    expect(bounds()).toEqual(after);
+    // And a no-op that starts its clock (B31).
+    expect(bounds()).toEqual({ ...after, last: startsBehind + 3, applied: startsBehind + 3 });
     expect(member.texts).toEqual(["x"]);
   });
 

@@ -189,6 +189,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   newViewDue: Micros = never;
   /** This member has waited too long for the primary, and says so in its status. */
   complains = false;
+  /** Since this member started or lost its link to the primary, it has neither heard that one's status nor tested it (B31). */
+  doubtsPrimary = true;
   statusDue: Micros = never;
   statusPause: Micros;
   /** `executed` at its last `broadcastStatus`. */

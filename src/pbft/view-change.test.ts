@@ -194,6 +194,13 @@ describe("a primary that transfers leadership", () => {
     expect(viewOf(primary)).toBe("left 2");
   });
 
+  test("keeps leading if the named successor's link is down", () => {
+    const primary = TestMember.woken({ place: 0 });
+    primary.step((core, now, out) => core.linkChanged("m2" as AgentId, false, now, out));
+    expect(transfer(primary, "m2")).toEqual({ kind: "notReady", agents: ["m2"] });
+    expect(viewOf(primary)).toBe("in 1");
+  });
+
   test("a backup can't, and neither can the primary of a group of one", () => {
     expect(transfer(TestMember.woken())).toEqual({ kind: "notLeader", leader: "m1" });
     expect(transfer(TestMember.woken({ members: 1, place: 0 }))).toEqual({ kind: "notReady", agents: [] });

@@ -498,4 +498,14 @@ export const pbftBugs = [
     title: "B30: a member whose disk hangs gathers only a few large batches, and continues afterwards",
     unseen: "it costs memory, and nothing else",
   },
+  {
+    pitfall: 18,
+    bug: "deadlines stand still after the primary of an idle PBFT group has restarted",
+    file: "src/pbft/new-clock.ts",
+    text: "state.clock === undefined",
+    becomes: "false",
+    test: "src/pbft/new-clock.test.ts",
+    title: "B31: a restarted primary orders one empty request, once a quorum is there",
+    unseen: "simulated callers soon send the next request",
+  },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));

@@ -1,0 +1,18 @@
+/**
+ * Makes an idle group start a new primary's clock (B31). Deadlines count none of the time before that primary's first batch, and
+ * members replace a dead primary only while a request waits. So without an empty request, deadlines would stand still.
+ */
+import { emptyBytes } from "../core/index.ts";
+import { canSubmit, submitRequest } from "./proposals.ts";
+import type { PbftState } from "./state.ts";
+
+export function startClock(state: PbftState): void {
+  const isDue = state.isPrimary ? state.clock === undefined : state.isActive && state.doubtsPrimary;
+  // An empty log has no deadlines.
+  if (!isDue || state.executed === 0 || state.requests.oldest() !== undefined) return;
+  // Wait for a quorum: members that start much later would refuse the batch as too old.
+  const present = state.others.filter(({ status, isCutOff }) => status !== undefined && !isCutOff);
+  if (present.length + 1 < state.quorum.quorum || !canSubmit(state)) return;
+  state.doubtsPrimary = false;
+  submitRequest(state, emptyBytes);
+}
