@@ -1,5 +1,6 @@
 /** The hints of `quorate members`. `test/cli/members.test.ts` has the command on real processes. */
 import { expect, test } from "vitest";
+import type { CommandFailure } from "./failure.ts";
 import { refuseHalfTakeBack } from "./members.ts";
 
 test.each([
@@ -8,6 +9,6 @@ test.each([
 ])("with the plan %j, the way to take back e keeps %j", (next, _, command) => {
   const status = { members: ["a", "b", "c", "d"], learners: ["e"], next, peers: [] };
   expect(() => refuseHalfTakeBack(status as never, { e: "removed" })).toThrow(
-    expect.objectContaining({ failure: expect.objectContaining({ hint: expect.stringContaining(command) }) }),
+    expect.toSatisfy(({ failure }: CommandFailure) => failure.hint.includes(command)),
   );
 });

@@ -1,11 +1,10 @@
 /** Goal: deadlines go on after an idle group has lost or restarted its primary. Method: one real member; we count its requests. */
 import { expect, test } from "vitest";
-import type { Sequence } from "../core/index.ts";
 import { TestMember } from "./test-member.ts";
 import { status } from "./test-messages.ts";
 
 function hears(member: TestMember, ...places: readonly number[]): TestMember {
-  for (const place of places) member.receive(place, status({ executed: member.core.executed as Sequence }));
+  for (const place of places) member.receive(place, status({ executed: member.core.executed }));
   return member;
 }
 
