@@ -123,9 +123,10 @@ describe("up", { timeout: 60_000 }, () => {
     expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
   });
 
-  test("--detach gives no advice to add members to a pbft group", async () => {
+  test("warns of a new pbft group that is too small, and gives no advice to add members", async () => {
     await using place = new Workplace();
-    await place.up("--mechanism", "pbft");
+    const { up } = await place.up("--mechanism", "pbft");
+    expect(up.stderr).toContain("tolerates no liar");
     expect(await place.run(["up", "--detach"])).toMatchObject({ code: 0, stdout: /Try:.*\n *Stop:/ });
   });
 

@@ -93,20 +93,24 @@ export function namingOldData(error: unknown, folder: string, movedTo: string | 
 }
 
 async function begin(
-  { interrupts }: CommandContext,
+  context: CommandContext,
   options: ClusterOptions,
   movedTo: string | undefined,
   tell: Tell,
 ): Promise<RunningCluster> {
-  const { folder, needed } = options;
+  const { folder, needed, choice, agents = agentsDefault } = options;
   const before = readClusterFolder(folder) ?? (await create(options));
+  if (before === undefined && choice?.mechanism === "pbft" && agents < 4)
+    context.remark(
+      "This pbft group tolerates no liar, and can't grow. For one that does: --fresh --agents 4",
+    );
   const lock = await lockClusterFolder(folder);
   try {
     const places = await placesToStart(options, before);
     const cluster = new Cluster(places, options);
     if (needed === "quorum") await Promise.all(places.map(async (place) => lookAt(place, cluster)));
     tell(() => progressOf(cluster));
-    await cluster.start(needed === "all" ? "all" : quorumAmong(places), interrupts);
+    await cluster.start(needed === "all" ? "all" : quorumAmong(places), context.interrupts);
     return {
       cluster,
       folder,
