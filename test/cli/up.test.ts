@@ -125,9 +125,8 @@ describe("up", { timeout: 60_000 }, () => {
 
   test("warns of a new pbft group that is too small, and gives no advice to add members", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--mechanism", "pbft");
-    expect(up.stderr).toContain("tolerates no liar");
-    expect(await place.run(["up", "--detach"])).toMatchObject({ code: 0, stdout: /Try:.*\n *Stop:/ });
+    const started = await place.run(["up", "--detach", "--mechanism", "pbft"]);
+    expect(started).toMatchObject({ code: 0, stdout: /Try:.*\n *Stop:/, stderr: /tolerates no liar/ });
   });
 
   test("--fresh reuses no versions with PBFT either, nor after a failed attempt", async () => {
