@@ -27,12 +27,13 @@ test("B31: a restarted primary orders one empty request, once a quorum is there"
 
 test("B31: a backup that loses the primary sends one empty request, and complains if that is not executed", () => {
   const backup = hears(TestMember.woken().decideThrough(1), 0, 2, 3).clearSent();
-  expect(loses(backup, 0).sentOf("request")).toHaveLength(1);
+  expect(loses(backup, 0).advance(1999).sentOf("request")).toEqual([]);
+  expect(backup.advance(1).sentOf("request")).toHaveLength(1);
   expect(backup.advance(10_000).core.complains).toBe(true);
 });
 
 test("B31: if only its own link is broken, it sends no second one", () => {
-  const backup = loses(hears(TestMember.woken().decideThrough(1), 0, 2, 3).clearSent(), 0);
+  const backup = loses(hears(TestMember.woken().decideThrough(1), 0, 2, 3).clearSent(), 0).advance(2000);
   backup.decide(2, backup.batch([backup.sentOf("request")[0]!.request])).clearSent();
   expect(hears(backup, 2, 3).advance(10_000).sentOf("request")).toEqual([]);
 });
@@ -41,10 +42,16 @@ test("B31: a restarted backup sends one if it hears all but the primary", () => 
   const backup = TestMember.woken().decideThrough(1);
   backup.settle();
   backup.restart().settle();
-  expect(hears(backup.clearSent(), 2, 3).sentOf("request")).toHaveLength(1);
+  expect(hears(backup.clearSent(), 2, 3).advance(2000).sentOf("request")).toHaveLength(1);
 });
 
-test("B31: the loss of a backup, or of the quorum, causes no request", () => {
+test("B31: an outage of all links causes no request, in whatever order they break and return", () => {
   const backup = hears(TestMember.woken().decideThrough(1), 0, 2, 3).clearSent();
-  expect(loses(loses(backup, 2), 0).sentOf("request")).toEqual([]);
+  for (const place of [0, 2, 3]) loses(backup, place).advance(100);
+  backup.advance(10_000);
+  for (const place of [2, 3, 0]) {
+    backup.step((core, now, out) => core.linkChanged(backup.messages.names[place]!, true, now, out));
+    hears(backup, place).advance(1000);
+  }
+  expect(backup.advance(10_000).sentOf("request")).toEqual([]);
 });

@@ -49,7 +49,7 @@ import {
 import { executeDecided } from "./execution.ts";
 import { checkingFounders } from "./founders.ts";
 import type { PbftMessage, PbftPromise, PbftProtocol, PbftRecord, ReplicaIndex } from "./messages.ts";
-import { startClock } from "./new-clock.ts";
+import { probeDue, startClock } from "./new-clock.ts";
 import type { PbftOptions } from "./options.ts";
 import { order, receiveBatch, receivePrePrepare, takeOver } from "./ordering.ts";
 import {
@@ -220,6 +220,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
   #wakeFirst(): void {
     const state = this.#state;
     state.woken = true;
+    state.linkChangedAt = state.now.monotonic;
     if (state.baseRecord === 0) foundGroup(state);
     state.nextNumber = state.currentView.numbersThrough + 1;
     reserveNumbers(state);
@@ -284,6 +285,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const changed = state.peers[state.placeOf(id)];
     if (!up && changed !== undefined) linkBroke(state, changed);
     if (!state.woken) return;
+    state.linkChangedAt = now.monotonic;
     if (!up) return this.#finish();
     state.transit.clear();
     state.answerDue = now.monotonic;
@@ -424,7 +426,14 @@ function nextDeadline(state: PbftState): Micros {
   const { newViewDue, statusDue, flushDue } = state;
   // When the slack shrinks, this may lie in the past. The driver would take that for lateness, and grant new slack.
   const complaintDue = Math.max(viewChangeDue(state), state.now.monotonic);
-  return Math.min(newViewDue, complaintDue, forwardDue(state), statusDue, flushDue) as Micros;
+  return Math.min(
+    newViewDue,
+    complaintDue,
+    forwardDue(state),
+    probeDue(state),
+    statusDue,
+    flushDue,
+  ) as Micros;
 }
 
 /** A busy agent is always late, so we allow for its slack. Not during a view change: a false timeout would skip the next view. */

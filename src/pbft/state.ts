@@ -191,6 +191,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   complains = false;
   /** Since this member started or lost its link to the primary, it has neither heard that one's status nor tested it (B31). */
   doubtsPrimary = true;
+  /** Or when this member started. */
+  linkChangedAt = 0 as Micros;
   statusDue: Micros = never;
   statusPause: Micros;
   /** `executed` at its last `broadcastStatus`. */
