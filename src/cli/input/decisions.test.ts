@@ -341,12 +341,17 @@ test.each([
   expect(await decisionsOf(content)).toMatchObject([{ id: "a", value: "x|y" }]);
 });
 
-test("a row of dashes in a CSV file is a decision", async () => {
-  expect(await decisionsOf("a,b,c\n-,-,-\nx,y,z\n")).toHaveLength(2);
+test.each([
+  ["a,b,c\n-,-,-\nx,y,z\n", 2],
+  ["a\tb\n----\t---\nx\ty\n", 1],
+  ["from,to\nid,value\nname,title\n", 2],
+  ["| a | b |\n|---|---|\n| id | value |\n| --- | |\n", 2],
+])("the table %j has %i decisions", async (content, count) => {
+  expect(await decisionsOf(content)).toHaveLength(count);
 });
 
 test.each([
-  ["| a | b |\n|---|---|\n| 1 | 2 |\n\n| c | d |\n|---|---|\n", "Line 5 of d.jsonl begins another table"],
+  ["| a | b |\n|---|---|\n| 1 | 2 |\n\n| c | d |\n|:--|--:|\n", "Line 5 of d.jsonl begins another table"],
   ["to,subject\nann,1\nto,subject\nbob,2\n", "Line 3 of d.jsonl repeats the header"],
   ['name, city, zip\nann, "Paris, TX"\n', "Line 2 of d.jsonl has a space before a quoted cell"],
 ])("the table %j is refused", async (content, words) => {

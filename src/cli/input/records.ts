@@ -128,11 +128,12 @@ function* rowsOf(
   // Markdown pads its cells, and has a row of dashes below the header.
   let isMarkdown = /^\s*\|/.test(top);
   for (const { line, cells: padded, delimiter } of cellsIn(top, rest, topLine, options)) {
-    if (delimiter === "|" && line === (header?.line ?? topLine) + 1 && isRule(padded, /^:?-+:?$/)) {
-      isMarkdown = true;
+    const hasPipes = delimiter === "|";
+    if (line === (header?.line ?? topLine) + 1 && isRule(padded, hasPipes ? anyRule : clearRule)) {
+      isMarkdown = hasPipes;
       continue;
     }
-    if (isMarkdown && isRule(padded, /^:?-{3,}:?$/))
+    if (isMarkdown && isRule(padded, clearRule))
       throw fail(line - 1, "begins another table", "Give one table, with one header.");
     const cells = isMarkdown ? markdownCells(padded) : padded;
     if (cells.every((cell) => cell.trim() === "")) continue;
@@ -174,11 +175,11 @@ function headerOf(cells: readonly string[], line: number, { fail }: RecordOption
   return { names, line, isSpaced: cells.slice(1).every((name) => name.startsWith(" ")) };
 }
 
-/** A title with a comma looks like a header. We know better if the next row has the usual names. */
-function isTitleAbove({ names }: Header, cells: readonly string[]): boolean {
+/** A title with a comma and a space looks like a header. We know better if the next row has the usual names. */
+function isTitleAbove({ names, isSpaced }: Header, cells: readonly string[]): boolean {
   const has = (row: readonly string[], name: string): boolean =>
     row.some((cell) => cell.trim().toLowerCase() === name);
-  return has(cells, "id") && has(cells, "value") && !has(names, "id");
+  return isSpaced && has(cells, "id") && has(cells, "value") && !has(names, "id");
 }
 
 /** A warning if the header may as well be a title, or a sentence in a plain list. Those have a space after each comma. */
@@ -194,8 +195,15 @@ function doubtAbout(
   return undefined;
 }
 
+const anyRule = /^:?-+:?$/;
+/** One or two dashes may also stand for an empty cell. */
+const clearRule = /^(?::-+:?|-+:|-{3,})$/;
+
+/** Ignores the empty cells outside the outer pipes. */
 function isRule(padded: readonly string[], dashes: RegExp): boolean {
-  const cells = padded.map((cell) => cell.trim()).filter((cell) => cell !== "");
+  const cells = padded
+    .map((cell) => cell.trim())
+    .filter((cell, at) => cell !== "" || (at > 0 && at < padded.length - 1));
   return cells.length > 0 && cells.every((cell) => dashes.test(cell));
 }
 
