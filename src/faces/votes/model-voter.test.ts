@@ -53,8 +53,8 @@ describe("a model", () => {
 
   it("needs an address", () => {
     expect(() => modelVoter({ address: "localhost", model: "tiny" })).toThrow("is at");
-    expect(() => modelVoter({ address: "http://ann:secret@a", model: "tiny" })).toThrow("has a login");
-    expect(() => modelVoter({ address: "http://ann:sec/ret@a", model: "tiny" })).toThrow("has a login");
+    for (const address of ["http://ann:secret@a", "http://ann:sec/ret@a", "ann:secret@a/v1"])
+      expect(() => modelVoter({ address, model: "tiny" })).toThrow("has a login");
     expect(() => modelVoter({ address: "http://a", model: "tiny", apiKey: "sec\0ret" })).toThrow("control");
     const instructions = ["Be brief.", "Be fair."] as unknown as string;
     expect(() => modelVoter({ address: "http://a", model: "tiny", instructions })).toThrow("not a text");

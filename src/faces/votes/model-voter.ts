@@ -29,7 +29,7 @@ const checkModel = checker("a model", like, {
 export function modelVoter(options: ModelVoterOptions): Voter {
   const { address = "", model, apiKey, instructions = "" } = checkModel(options);
   const key = apiKey?.trim();
-  const hasLogin = URL.canParse(address) ? /^\w+:\/\/[^/]*@/.test(address) : address.includes("@");
+  const hasLogin = address.includes("@") && !(URL.canParse(address) && /^https?:\/\/[^/@]+\//.test(address));
   // `fetch` would refuse both, with an error that quotes the secret.
   if (hasLogin || /\p{Cc}/u.test(key ?? ""))
     throw badOption(
