@@ -48,6 +48,13 @@ describe("our journal in a folder", () => {
   runJournalTests(test, { ...journalOn(folder, checksum), seeds: 2 });
 });
 
+it("a crash stops our journal, even on a disk that goes on working", async () => {
+  const place = await journalOn(memoryDisk).createPlace();
+  const journal = place.open({ onDurable: () => {}, onFailure: () => {} });
+  await place.crash();
+  expect(() => journal.append(groupName("main"), { head: new Uint8Array(1), tail: [] })).toThrow("failed");
+});
+
 /** Calls back as `fs.fdatasync` does. Its files sync through this method, too. */
 class NullDisk extends MemoryDisk {
   override syncDirectory(done: (error?: Error) => void): void {
@@ -112,7 +119,7 @@ async function failedBy(flaw: Flaw, only?: string): Promise<string[]> {
 
 describe("a journal with a flaw fails the test for that flaw", () => {
   it("none without a flaw, though it recovers all records through one Buffer", async () => {
-    const buffer = Buffer.alloc(2000);
+    const buffer = Buffer.alloc(70_000);
     function* reusing(records: Iterable<Uint8Array>): Generator<Uint8Array> {
       for (const record of records) yield buffer.subarray(0, Buffer.from(record).copy(buffer));
     }
@@ -141,6 +148,16 @@ describe("a journal with a flaw fails the test for that flaw", () => {
       append: (group, { head, tail }) => journal.append(group, { head, tail: tail.slice(0, 1) }),
     });
     expect(await failedBy(flaw)).toContain("records come back as they were, in order");
+  });
+
+  it("a journal that keeps lengths in 16 bits fails", async () => {
+    const flaw: Flaw = (journal) => ({
+      append: (group, { head, tail }) => {
+        const record = Buffer.concat([head, ...tail]);
+        return journal.append(group, { head: record.subarray(0, record.length % 2 ** 16), tail: [] });
+      },
+    });
+    expect(await failedBy(flaw, "records come back as they were, in order")).toHaveLength(1);
   });
 
   it("a journal that loses a head without a tail fails", async () => {

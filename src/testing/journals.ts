@@ -25,17 +25,18 @@ export interface DiskPlace {
   remove?(): void | Promise<void>;
 }
 
-const segmentBytes = 64 * 1024;
-const blockBytesMax = 32 * 1024;
+const segmentBytes = 256 * 1024;
+const blockBytesMax = 128 * 1024;
 
 /** Tests a `Disk` by running Quorate's journal on it. Segments are small, so that a test fills many. */
 export function journalOn(createDisk: () => DiskPlace, checksum: Checksum = crc32): JournalSubject {
   return {
     createPlace: () => {
       const place = createDisk();
+      let journal: Journal | undefined;
       return {
         open: (callbacks) =>
-          Journal.open({
+          (journal = Journal.open({
             disk: place.open(),
             id: new Uint8Array(16).fill(1),
             checksum,
@@ -43,8 +44,12 @@ export function journalOn(createDisk: () => DiskPlace, checksum: Checksum = crc3
             segmentBytes,
             blockBytesMax,
             ...callbacks,
-          }),
-        crash: () => place.crash(),
+          })),
+        crash: () => {
+          // Otherwise it would go on writing beside its successor.
+          journal?.abort();
+          return place.crash();
+        },
         ...(place.remove !== undefined && { remove: () => place.remove?.() }),
       };
     },
@@ -69,7 +74,9 @@ export function runJournalTests(test: TestFunction, subject: JournalSubject): vo
   }
 }
 
-const recordBytesMax = 2000;
+const recordBytesMax = 8000;
+/** Its length needs more than 16 bits. */
+const largeRecordBytes = 70_000;
 
 /** Appends some records to random groups. */
 function appendSome(checker: JournalChecker, prng: Prng, countMax: number): void {
@@ -90,6 +97,10 @@ const journalTests: Readonly<Record<string, (checker: JournalChecker, prng: Prng
   "records come back as they were, in order": async (checker, prng) => {
     for (let restarts = 0; restarts < 3; restarts++) {
       appendSome(checker, prng, 50);
+      checker.append(
+        prng.pick(keptGroups),
+        Uint8Array.from({ length: largeRecordBytes }, (_, at) => at % 251),
+      );
       await checker.settled();
       await checker.close();
       checker.open();

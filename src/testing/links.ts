@@ -15,6 +15,7 @@ import {
   groupName,
   type Prng,
 } from "../core/index.ts";
+import { limits } from "../core/limits.ts";
 import type { MessageCodec, Network } from "../driver/index.ts";
 import type { NetworkEvents } from "../runtime/index.ts";
 import { demand, eventually, forSeeds, pause, type TestFunction } from "./cases.ts";
@@ -267,7 +268,9 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
 
   "a large message arrives": async (net, prng) => {
     const [one, other] = threeOf(net);
-    const large = new Uint8Array(1_000_000).map((_, at) => (at * 31 + prng.between(0, 1)) & 0xff);
+    const large = new Uint8Array(limits.entryBytesMax + 100).map(
+      (_, at) => (at * 31 + prng.between(0, 1)) & 0xff,
+    );
     // Several, so that links which reuse a large buffer overwrite the first.
     for (const [number, channel] of (["stream", "bulk", "stream", "bulk"] as const).entries())
       await net.arrives(one, other, { number, bytes: large.subarray(number) }, channel);
