@@ -28,6 +28,13 @@ test.skipIf(process.platform === "win32")("a read-only file and a broken link ar
   expect(() => checkWritable(path("absent/file"))).not.toThrow();
 });
 
+test.skipIf(process.platform === "win32")("so is a file that this user may not write", () => {
+  writeFileSync(path("foreign"), "");
+  expect(() => whileFailing("accessSync", "EACCES", () => checkWritable(path("foreign")))).toThrow(
+    "read-only",
+  );
+});
+
 test("a folder, and a file that is not UTF-8, are refused", () => {
   writeFileSync(path("latin"), "# café", "latin1");
   expect(() => checkWritable(path("latin"))).toThrow("not UTF-8");

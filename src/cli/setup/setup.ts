@@ -1,7 +1,9 @@
 /** `quorate setup`: gives coding agents the tools and hooks. */
 import { isUtf8 } from "node:buffer";
 import {
+  accessSync,
   chmodSync,
+  constants,
   existsSync,
   lchownSync,
   lstatSync,
@@ -117,8 +119,19 @@ export function checkWritable(path: string): void {
   if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
   if (!existsSync(path)) throw unchangeable(path, "it links to a file that does not exist");
   if (!statSync(path).isFile()) throw unchangeable(path, "it is not a file");
-  if ((statSync(path).mode & 0o200) === 0) throw unchangeable(path, "it is read-only");
+  if ((statSync(path).mode & 0o200) === 0 || !mayReplace(realpathSync(path)))
+    throw unchangeable(path, "it is read-only");
   if (!isUtf8(readFileSync(path))) throw unchangeable(path, "it is not UTF-8");
+}
+
+/** False for a file, or in a folder, of another user. */
+function mayReplace(file: string): boolean {
+  try {
+    for (const path of [file, dirname(file)]) accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Keeps the file's permissions, its owner, and a link to it. What root creates goes to the folder's owner. */
