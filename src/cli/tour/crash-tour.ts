@@ -49,8 +49,14 @@ function tellStart(run: TourRun): void {
   });
 }
 
-/** Returns the killed agent, once another one leads. */
-async function killLeader(run: TourRun, log: OpenLog, sender: DecisionSender): Promise<AgentProcess> {
+interface Killed {
+  readonly agent: AgentProcess;
+  /** The decisions that were sent only after its end. */
+  readonly missed: number;
+}
+
+/** Resolves once another agent leads. */
+async function killLeader(run: TourRun, log: OpenLog, sender: DecisionSender): Promise<Killed> {
   run.tellHalf(sender);
   const { leader, term } = await run.statusWhen(log, (status) => status.leader !== undefined);
   const agent = present(run.cluster.agent(leader ?? ""), "the leader is one of the agents");
@@ -64,12 +70,13 @@ async function killLeader(run: TourRun, log: OpenLog, sender: DecisionSender): P
     data: { step: "killed", agent: agent.id, pid },
   });
   await gone;
+  const missed = sender.total - sender.decided - sender.inFlight;
   // The calls in flight have lost their leader: the client retries them.
   await run.nextLeader(log, term, killedAtMs, sender.inFlight);
-  return agent;
+  return { agent, missed };
 }
 
-async function restart(run: TourRun, log: OpenLog, agent: AgentProcess): Promise<void> {
+async function restart(run: TourRun, log: OpenLog, { agent, missed }: Killed): Promise<void> {
   const newest = await run.newestIndex(log);
   await agent.start();
   const startedAtMs = performance.now();
@@ -78,7 +85,8 @@ async function restart(run: TourRun, log: OpenLog, agent: AgentProcess): Promise
   // It answers once it has applied all that was decided.
   await own.log.ready(run.call);
   const ms = performance.now() - startedAtMs;
-  const entries = Math.max(0, newest - last);
+  // It may have caught up before we saw its status.
+  const entries = Math.max(missed, newest - last);
   run.report.step({
     kind: "note",
     left: `${agent.id} restarts from its journal`,
