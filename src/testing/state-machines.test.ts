@@ -305,6 +305,15 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
         return { digest, install: () => {} };
       },
     }),
+    "it can't restore its initial state": (machine) => {
+      const initial = Buffer.concat([...machine.snapshot()]);
+      return {
+        restoring: (pieces) => {
+          const whole = Buffer.concat([...pieces]);
+          return machine.restoring(whole.equals(initial) ? [] : [whole]);
+        },
+      };
+    },
     "restoring announces another digest": (machine) => ({
       *restoring(pieces) {
         return { ...(yield* machine.restoring(pieces)), digest: new Uint8Array(16) };

@@ -167,7 +167,7 @@ class TestReplica {
     restored.install();
     demand(
       equalBytes(restored.digest, this.digest()),
-      "`restoring` gives another digest than the restored state",
+      "`restoring` gives another digest than the installed state has. Does `install` replace all of the old state?",
     );
     this.#index = from.#index;
     this.#time = from.#time;
@@ -320,7 +320,10 @@ const machineTests: MachineTests = {
     for (let count = 1; count <= commands; count++) {
       const state = Buffer.from(joined(replica.machine.snapshot())).toString("latin1");
       const digest = replica.digest().join();
-      demand((digests.get(state) ?? digest) === digest, "one state has two digests");
+      demand(
+        (digests.get(state) ?? digest) === digest,
+        "two equal snapshots have different digests: does the snapshot lack a part of the state?",
+      );
       digests.set(state, digest);
       replica.apply(replica.command(prng), prng.uint32());
     }
@@ -333,7 +336,13 @@ const machineTests: MachineTests = {
     if (prng.chance(0.5)) replica.mayJump(0);
     const copy = new TestReplica(subject);
     // Restore into a machine that has a state already: none of it may remain.
-    copy.apply(copy.command(prng), 0);
+    const earlier = copy.command(prng);
+    copy.apply(earlier.slice(), 0);
+    // A group's snapshot also holds the machines that have had no command yet.
+    const unused = new TestReplica(subject);
+    copy.restore(unused.machine.snapshot(), unused);
+    demand(equalBytes(copy.digest(), unused.digest()), "the restored initial state has another digest");
+    copy.apply(earlier, 0);
     copy.restore(recut(joined(replica.machine.snapshot()), prng), replica);
     demand(equalBytes(copy.digest(), replica.digest()), "a restored state has another digest");
     const steps = replica.steps(Math.min(commands, restoredStepsMax), prng);
