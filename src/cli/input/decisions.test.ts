@@ -72,11 +72,12 @@ describe("a file of decisions", () => {
 
   test("an id is a text or a whole number, and fits into a request id", async () => {
     expect(await decisionsOf('{"id":7,"value":"x"}')).toEqual([{ line: 1, id: "7", value: "x" }]);
-    for (const id of ['""', "7.5", "null"])
+    for (const id of ["7.5", "null"])
       expect((await errorOf(`{"id":${id}}`)).message).toContain(
         "an id that is neither a string nor a whole number",
       );
     expect((await errorOf('{"id":7}\n{"id":"7"}')).message).toContain('the id "7" of line 1');
+    expect((await errorOf('{"id":""}')).message).toContain("has an empty id");
     expect((await errorOf(`{"id":"${"ä".repeat(33)}"}`)).message).toContain("more than 64 bytes");
     expect(await decisionsOf(`{"id":"${"ä".repeat(32)}"}`)).toHaveLength(1);
   });

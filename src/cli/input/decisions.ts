@@ -107,7 +107,7 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
     : length === 1
       ? aboutList(last!)
       : undefined;
-  return { length, withoutId, note, [Symbol.iterator]: () => again(read(), name) };
+  return { length, withoutId, note, [Symbol.iterator]: () => reportingChanges(read(), name) };
 }
 
 /** Warns if the only value is an array: it may be meant as many values. */
@@ -117,7 +117,10 @@ function aboutList({ value }: FileDecision): string | undefined {
 }
 
 /** The file was checked, so an error now means that it has changed. Some decisions may be sent already. */
-function* again(decisions: Iterable<FileDecision>, name: string): Generator<FileDecision, void, undefined> {
+function* reportingChanges(
+  decisions: Iterable<FileDecision>,
+  name: string,
+): Generator<FileDecision, void, undefined> {
   try {
     yield* decisions;
   } catch (cause) {
@@ -257,7 +260,7 @@ function idOf(value: Json, line: number, name: string): string | undefined {
     throw badLine(
       name,
       line,
-      "has an id that is neither a string nor a whole number",
+      id === "" ? "has an empty id" : "has an id that is neither a string nor a whole number",
       "Write it as a text, or leave it out.",
     );
   }
