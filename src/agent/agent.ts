@@ -305,7 +305,7 @@ export class AgentRuntime {
     return hubs.some((hub) => hub === undefined || (!asked.has(hub) && hub.isBehind));
   }
 
-  /** Hosted groups whose leader this agent does not know, or has no link to. A newcomer has no timer that would make it forget one. */
+  /** Hosted groups whose leader is unknown or has no link to us. A newcomer has no election timer, so it keeps naming a lost leader. */
   leaderless(): readonly GroupName[] {
     const isReached = (leader?: AgentId): boolean =>
       leader !== undefined && (leader === this.id || this.#peers.network.isUp(leader));

@@ -31,8 +31,8 @@ export interface RepairOptions extends Asker {
   readonly file: RepairsFile;
   readonly logger: Logger;
   /**
-   * Called once the removal is committed, with the end of a log that holds it. The member may then start empty. Absent if it
-   * already has.
+   * Called once the removal is committed, with the end of a log that holds the removal. The member may then start empty.
+   * Absent if the member has already started empty.
    */
   readonly out?: (removedAt: LogEnd) => void;
   /** Called once the member has its part again, or another agent has its name. */
@@ -81,7 +81,7 @@ export class Repair {
           this.#comeBack();
         }),
       );
-    // Without a record, we were added again already, or the first release began the repair.
+    // The file lacks our former part if we were already added again, or if this repair began under the first release.
     else if (file.partIn(group) === undefined) this.#notePart("voter", () => this.#comeBack());
     else this.#comeBack();
   }
@@ -141,7 +141,7 @@ export class Repair {
     this.#findLeader(attempt);
   }
 
-  /** Precedes every order, because orders go by name: a leader must have the folder that we know, and know ours (R106). */
+  /** Runs before every order, because an order has only our name. Neither we nor the leader may know the other by another key (R106). */
   #findLeader(then: (status: GroupStatus) => void): void {
     const { group, logger } = this.#options;
     const again = (why?: string): void => this.#retryLater(why, () => this.#findLeader(then));

@@ -1,4 +1,4 @@
-/** A lease or a task while a command runs under it. After the machine slept, the command waits until the group confirms it. */
+/** Holds a lease or task while a command runs. After the machine slept, we pause the command until the group confirms that we hold it. */
 import type { Option } from "commander";
 
 import { badOption } from "../core/arguments.ts";
@@ -23,7 +23,7 @@ export function ttlOption(summary: string, byDefault: string): Option {
   });
 }
 
-/** Resolves to undefined if it was lost for another reason than a sleep, or may have had another holder since. */
+/** Takes the lease or task again. Undefined if something other than a sleep ended it, or if it may have had another holder since. */
 type Regain<Held> = (held: Held, signal: AbortSignal) => Promise<Held | undefined>;
 
 export class Hold<Held extends { readonly signal: AbortSignal }> {
@@ -114,7 +114,7 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
   }
 }
 
-/** How long a command has between SIGTERM and SIGKILL. Its signal aborts when a tenth of the TTL is left, and it gets half of that. */
+/** The time between SIGTERM and SIGKILL. The `AbortSignal` of a lease or task fires with a tenth of the TTL left; we allow half of that. */
 export function graceMsOf(ttlMs: number): number {
   return ttlMs / 20;
 }

@@ -93,7 +93,10 @@ function warnOfUnhosted(
   );
 }
 
-/** The `groups` that a new agent must join, not found. It founds only one that names it and has no entries yet, which may need its vote. */
+/**
+ * Which of `groups` a new agent must join. It acts as a founder only of a group that names it as a voter and has no entries yet,
+ * because that group may need its vote.
+ */
 export async function groupsToJoin(
   groups: readonly string[],
   places: readonly AgentPlace[],

@@ -58,7 +58,7 @@ export class RemoteFleet implements FleetGateway {
   }
 
   #end(answer: FleetAnswer): void {
-    this.#giveUp();
+    this.#releaseAgent();
     this.#answerAll(answer);
   }
 
@@ -90,7 +90,7 @@ export class RemoteFleet implements FleetGateway {
     const next = this.#pool.targets().find((target) => !this.#tried.has(target));
     if (next === undefined || this.#pool.pin) return false;
     for (const asked of this.#waiting) asked.cancel?.();
-    this.#giveUp();
+    this.#releaseAgent();
     this.#use(next, { mayChange: false });
     return true;
   }
@@ -124,7 +124,7 @@ export class RemoteFleet implements FleetGateway {
       },
       lost: () => {
         const wereSent = this.#link !== undefined;
-        this.#giveUp();
+        this.#releaseAgent();
         if (this.#waiting.size > 0) this.#seekLater();
         if (wereSent) this.#answerAll({ kind: "lost" });
       },
@@ -132,7 +132,7 @@ export class RemoteFleet implements FleetGateway {
     this.#leave = this.#pool.watch(target, watcher, wanted);
   }
 
-  #giveUp(): void {
+  #releaseAgent(): void {
     this.#leave?.();
     this.#leave = undefined;
     this.#link = undefined;

@@ -92,7 +92,7 @@ export class SnapshotReceiver {
   get failure(): string | undefined {
     if (this.#now - (this.#current?.stalledAt ?? never) >= stalledMicros)
       return "the disk hangs in a sync of the one that it needs to catch up";
-    if (this.#noRoomFor === undefined || this.#snapshots.isLate(this.#noRoomFor)) return undefined;
+    if (this.#noRoomFor === undefined || this.#snapshots.hasReached(this.#noRoomFor)) return undefined;
     return "its disk has no room for the one that it needs to catch up";
   }
 
@@ -104,7 +104,7 @@ export class SnapshotReceiver {
     if (this.#snapshots.isHashing) return;
     const { name, core } = this.#group;
     const snapshot = { ...offer, group: name };
-    if (this.#snapshots.isLate(snapshot.index)) {
+    if (this.#snapshots.hasReached(snapshot.index)) {
       this.#confirm(from, snapshot);
       return;
     }
@@ -175,7 +175,7 @@ export class SnapshotReceiver {
     const { arrival } = current;
     if (arrival.isOpen && !current.isReported) this.#reportReceiving(current);
     if (arrival.result !== undefined) this.#endFinished(current);
-    else if (this.#snapshots.isLate(arrival.snapshot.index)) {
+    else if (this.#snapshots.hasReached(arrival.snapshot.index)) {
       // The state has caught up from the log meanwhile.
       arrival.end("remove");
       this.#drop();

@@ -385,7 +385,7 @@ export class GroupSnapshots {
     this.#tellCore(() => {
       const hash = this.#group.options.hashSnapshot?.();
       if (hash === undefined) this.#accept(from, snapshot);
-      else if (!this.isLate(snapshot.index))
+      else if (!this.hasReached(snapshot.index))
         this.#hashing = { from, snapshot, steps: hashOf(() => this.read(snapshot.index), hash) };
     });
   }
@@ -396,7 +396,7 @@ export class GroupSnapshots {
   }
 
   /** Whether the state or the base has already reached that index. */
-  isLate(index: LogIndex): boolean {
+  hasReached(index: LogIndex): boolean {
     return index <= this.#group.applied || index <= this.#base;
   }
 

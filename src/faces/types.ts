@@ -98,8 +98,8 @@ export interface Log<S = NoState> extends Group<Status> {
   /**
    * Appends all values or none, and only if this agent is the leader. Resolves to true once all are decided, or to
    * false if the agent does not lead and nothing was appended. If the outcome is unknown it rejects: call again on
-   * this handle with the error's request id. While it is open, its host's other handles will do. That appends nothing twice, and
-   * works even if the agent no longer leads.
+   * this handle with the error's request id. That appends nothing twice, and works even if the agent no longer leads. While this
+   * handle is open, you may also retry on another handle of this group from the same `Agent` or `connect()`.
    */
   appendEntries<V extends Plain<V>>(entries: readonly V[], call?: Call): Promise<boolean>;
   /**

@@ -1,6 +1,6 @@
 /**
  * The disk interface of the journal: one flat folder of files. It uses callbacks, so that `node:fs`, memory and simulated
- * disks can implement it. The journal is the only user; a lock file elsewhere keeps other processes out.
+ * disks can implement it. Snapshots and readers of backups use it too. It has no lock: the data folder's lock keeps other writers out.
  */
 
 /** An error of the disk. `code` is that of the operating system: `ENOSPC`, `EDQUOT`, `EIO`, `EEXIST`, `ENOENT` … */

@@ -13,12 +13,12 @@ export function candidacyOf({ base, configurations }: LogState): Candidacy {
   return { base: { index: base.index, voters: base.members.voters } };
 }
 
-/** Whether the candidate counts among other voters than those committed here. Then one of us has the wrong founders. */
+/** Whether the candidate's voters differ from those committed here. Then one of us has the wrong founders. */
 export function hasOtherVoters(state: LogState, candidate: AgentId, base: BaseVoters | undefined): boolean {
   if (base === undefined || base.index > state.commitIndex) return false;
   const isCompacted = base.index < state.base.index;
   const { voters, keys } = state.configurations.at(isCompacted ? state.base.index : base.index);
-  // A new member knows no voters at first. Keys come from an entry, and no candidate wins before it has that.
+  // A new member knows no voters at first. Members with keys come from an entry, and a candidate that lacks that entry can't win.
   if (voters.length === 0 || keys.size > 0 || areSameNames(voters, base.voters)) return false;
   // We may have compacted a removal that the candidate lacks. With Multi-Paxos, it may be the only voter that can lead (P5).
   if (isCompacted) return !(voters.includes(candidate) && voters.every((id) => base.voters.includes(id)));

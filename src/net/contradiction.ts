@@ -40,7 +40,7 @@ export const afterDivergence: string =
   "A state machine is not deterministic, memory is damaged, or the agents run with different `state` or programs. " +
   'What to do: docs/operations.md, "Two states".';
 
-/** Why a member does not answer for its group; undefined if it does. If states differ, the leader's counts (PBFT: a quorum's). */
+/** Why a member does not answer for its group; undefined if it does. If states differ, we trust the leader (PBFT: a quorum). */
 export function problemOf({
   group,
   self,

@@ -34,7 +34,7 @@ export interface Welcome {
   readonly version: number;
   readonly cluster: Uint8Array;
   readonly agent: string;
-  /** Both as in a hello. */
+  /** `key` and `rules` mean the same as in `Hello`. */
   readonly key?: Uint8Array;
   readonly rules?: number;
 }

@@ -41,7 +41,7 @@ export function oddsByYeses(voters: Voters): readonly number[] {
 }
 
 /**
- * Like `oddsByYeses`, if that many further voters say yes to bad proposals and no to good ones. The first value stands for all counts that
+ * Like `oddsByYeses`, if `liars` further voters say yes to bad proposals and no to good ones. The first value stands for all counts that
  * the liars reach alone, and the last for all from the number of honest voters on. We pool counts whose odds would fall, because a
  * threshold can't accept the lower count and reject the higher.
  */

@@ -65,8 +65,8 @@ export interface Machine<
    */
   earlier?: Machine;
   /**
-   * Converts a state that version `from` wrote. Without it, the state stays as `earlier` left it, and older snapshots
-   * are rejected. If it throws, the agent stops until you start it with a corrected one.
+   * Converts a state that version `from` wrote. Without it, the state stays as `earlier` left it, and an older snapshot
+   * loads only if `earlier` can read it. If it throws, the agent stops until you start it with a corrected one.
    */
   migrate?(old: unknown, from: number): S;
   /**

@@ -19,7 +19,7 @@ interface Running {
   readonly holder: LockHolder;
 }
 
-/** Agents hand over leadership first, and `quorate up` gives its agents 7 s. After this we send SIGKILL, which loses no data. */
+/** Agents hand over leadership first, and `quorate up` gives its agents 7 s. SIGKILL follows this limit, and loses no data. */
 const politeMsMax = 8000;
 
 export function downCommand(context: CommandContext): Command {

@@ -123,19 +123,20 @@ export async function startNewcomers(
     await cluster.start("all", context.interrupts);
   }).catch((error: unknown) => {
     if (context.interrupts.aborted) throw error;
-    throw toRepeat(error);
+    throw withRetryHint(error);
   });
   const ending = new AbortController();
   // If it votes already, the group may have no leader without it, and a repeat needs one.
   const restart = `run \`quorate up --detach${dataHint(folder)}\`, then `;
   for (const agent of cluster.agents)
-    if (agent.listeningAtMs > 0) void agent.untilEnded().then((why) => ending.abort(toRepeat(why, restart)));
+    if (agent.listeningAtMs > 0)
+      void agent.untilEnded().then((why) => ending.abort(withRetryHint(why, restart)));
   await cluster.letGo();
   const addresses = Object.fromEntries(places.map(({ id, address }) => [id, address]));
   return { addresses, ended: ending.signal };
 }
 
-function toRepeat(error: unknown, first = ""): CommandFailure {
+function withRetryHint(error: unknown, first = ""): CommandFailure {
   return withHint(
     error,
     (hint) => `Once that is fixed, ${first}repeat the command: it continues from here. ${hint}`,

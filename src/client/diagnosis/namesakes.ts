@@ -13,7 +13,7 @@ import { accepts, type AgentView, linkedAgents, newestOf, ownAddress } from "./q
  */
 export type Namesake = "anew" | "replaced" | "secondHistory";
 
-/** The agents whose word counts. */
+/** The agents whose reports of keys we compare. */
 interface Witnesses {
   readonly statusOf: (view: AgentView) => GroupStatus;
   /** They have a member's name, and know the group's members. */

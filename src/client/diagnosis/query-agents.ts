@@ -44,7 +44,7 @@ export interface AgentView {
 }
 
 interface QueryOptions {
-  /** Ask for the status of this group only. Default: the first `groupsByDefault` groups. */
+  /** The one group whose status we ask for, or `allGroups`. Default: the first `groupsByDefault` groups. */
   readonly group?: GroupSelector;
   /** Agents to ask if none of the first answers, or knows the members. */
   readonly others?: readonly AgentPlace[];

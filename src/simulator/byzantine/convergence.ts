@@ -54,7 +54,7 @@ export function converge(group: ByzantineGroup): void {
 
 /**
  * With further requests, each correct member must reach a new stable checkpoint, and prove a new snapshot if each checkpoint has one.
- * `converge` does not show that: without them, a group goes on deciding until its window or its disk is full.
+ * `converge` does not show that: without checkpoints or snapshots, a group goes on deciding until its window or its disk is full.
  */
 export function reachCheckpoints(group: ByzantineGroup): void {
   const { events, checker, correct, options, prng } = group;

@@ -49,7 +49,7 @@ export function* ageing(
   if (open !== undefined) throw new Violation("convergence", `after hours, ${open}`);
 }
 
-/** Of a last write only the value counts, because a deletion or an ended write is forgotten in the end. */
+/** For a last-write-wins key we compare only the live value, because agents eventually forget deletions and ended writes. */
 function valueIn(key: string, state: unknown, fleet: SimulatedFleet): string {
   const isWrite = partsOf(key)?.kind === lastKind.name && state !== undefined;
   return textOf(isWrite ? liveValue(state as LastWrite, fleet) : state);

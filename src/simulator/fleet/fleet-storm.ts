@@ -42,7 +42,7 @@ export interface FleetResult {
   readonly failure?: ToldFailure;
 }
 
-/** Limit for agreement. Suspects may have long to refute, and both halves of a fleet may have to find each other first. */
+/** Limit for agreement. Suspicion timeouts may be long, and the two sides of a partition may have to find each other first. */
 const calmMsMax = 300_000;
 const calmStepMs = 500;
 /** Longest delay of messages from before the end of the faults. */
