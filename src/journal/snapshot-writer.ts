@@ -54,6 +54,7 @@ export class SnapshotWriter {
   /** Aborts without calling `done`. */
   end(): void {
     this.#draft.end("remove");
+    this.#closeSource();
   }
 
   #step(): void {
@@ -110,7 +111,17 @@ export class SnapshotWriter {
   }
 
   #failed(error: Error): void {
+    this.#closeSource();
     this.#done({ kind: "failed", error });
+  }
+
+  /** Runs the `finally` of a state machine's `snapshot`, which may release its frozen view. */
+  #closeSource(): void {
+    try {
+      this.#source.return?.();
+    } catch {
+      // The snapshot is abandoned already.
+    }
   }
 }
 

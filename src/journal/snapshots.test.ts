@@ -190,6 +190,17 @@ describe("without free space", () => {
     expect(stage.contents(5)).toEqual(stateBytes(5, 5000));
   });
 
+  it("J25: its source is closed, so that it can release its frozen state", () => {
+    const stage = new SnapshotStage({ disk: { capacityBytes: 1500 } });
+    const source = (function* () {
+      yield stateBytes(5, 5000);
+      yield stateBytes(6, 5000);
+    })();
+    stage.store.take(nameOf(5), source, () => {});
+    stage.clock.run();
+    expect(source.next().done).toBe(true);
+  });
+
   it("J25: the same holds for an error at any operation", () => {
     const clean = new SnapshotStage();
     clean.take(nameOf(3), stateBytes(3, 500));
