@@ -8,6 +8,9 @@ import type { SnapshotPiece } from "../journal/snapshot-reader.ts";
 import { anyQuestion, type Cancel } from "../net/gateway.ts";
 import type { BackupAnswer, ReadAt } from "../net/requests.ts";
 
+/** A user's state machine may throw any text, and one on the wire has at most 64 KiB. */
+const whyCharactersMax = 2000;
+
 export interface OpenBackup {
   readonly snapshot: FiledSnapshot;
   /** Undefined if the piece is damaged or does not exist, or the backup is closed. */
@@ -57,7 +60,7 @@ export class GroupBackups {
       case "nothing":
         return taken;
       case "failed":
-        return { kind: "failed", why: taken.error.message };
+        return { kind: "failed", why: taken.error.message.slice(0, whyCharactersMax) };
       case "closed":
         return { kind: "refused", refusal: { kind: "closed" } };
       default:
