@@ -48,7 +48,7 @@ const catchUpMsMax = limits.handshakeMsMax - 1000;
 
 /**
  * What an agent calls itself as a client of another. Not its id: a program may have the same name by chance, such as that of its
- * host. The longest ids leave no room for the mark.
+ * host. An id of 64 characters leaves no room for the `@`.
  */
 export function clientNameOf(agent: string): string {
   return agent.length < 64 ? `@${agent}` : agent;

@@ -265,7 +265,7 @@ export class GroupHub implements GroupObserver {
     for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
-  /** Tells all users that their unanswered commands may be lost. Waits for a leader: until then, copies only turn "not done" into "unknown". */
+  /** Tells all users that their unanswered commands may be lost. Waits for a leader: early resends only turn "not done" into "unknown". */
   interrupt(): void {
     this.#owesInterrupt = this.leader === undefined;
     if (!this.#owesInterrupt) for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
@@ -343,7 +343,11 @@ export class GroupHub implements GroupObserver {
       const isOpen = isOpening(given);
       const command = isOpen ? openingFor(clientOf(subscriber), given) : given;
       const route = routeOfCommand(command);
-      if (isOpen ? this.#isKeptOut(subscriber, command, options) : this.#isTurnedAway(subscriber, command))
+      if (
+        isOpen
+          ? this.#defersOpening(subscriber, command, options)
+          : this.#rejectsForeignSession(subscriber, command)
+      )
         continue;
       if (route !== before) this.#subscribers.route(route, subscriber);
       before = route;
@@ -356,7 +360,7 @@ export class GroupHub implements GroupObserver {
   }
 
   /** Holds back a session request from a client without a role until we have caught up: it may just have been granted one. */
-  #isKeptOut(subscriber: Subscriber, opening: Uint8Array, options: Partial<ProposeOptions>): boolean {
+  #defersOpening(subscriber: Subscriber, opening: Uint8Array, options: Partial<ProposeOptions>): boolean {
     if (whySessionDenied(this.#access, clientOf(subscriber)) === undefined) return false;
     this.catchUp(() => {
       const why = whySessionDenied(this.#access, clientOf(subscriber));
@@ -367,7 +371,7 @@ export class GroupHub implements GroupObserver {
   }
 
   /** Turns down a command in a session that is not the subscriber's. */
-  #isTurnedAway(subscriber: Subscriber, command: Uint8Array): boolean {
+  #rejectsForeignSession(subscriber: Subscriber, command: Uint8Array): boolean {
     const result =
       this.#access && foreignSession(this.#access, clientOf(subscriber), command, this.appliedIndex);
     if (result === undefined) return false;

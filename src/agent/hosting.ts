@@ -135,7 +135,7 @@ export class Hosting {
     this.#network.register?.(group.name, withTransfers(codecOf(group.mechanism)));
     try {
       this.#bringUp(group, hub, undefined, warm);
-      this.#mayComeBack(group, hub);
+      this.#resumeRepair(group, hub);
     } catch (error) {
       if (!this.#startRepair(group, hub, error)) {
         this.#network.unregister?.(group.name);
@@ -285,7 +285,7 @@ export class Hosting {
   }
 
   /** Resumes the repair of a member that was emptied, and then stopped before it was added again. */
-  #mayComeBack(group: CheckedGroup, hub: GroupHub): void {
+  #resumeRepair(group: CheckedGroup, hub: GroupHub): void {
     const isFounder = group.members.voters.length > 0;
     const repairs = this.#options.memory?.repairs;
     const status = hub.status();

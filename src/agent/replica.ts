@@ -391,7 +391,7 @@ export class Replica {
     );
   }
 
-  /** Logs the line unless it repeats the last one. Returns whether it did. */
+  /** Logs the line unless it repeats the last one. True: it was logged. */
   #tell(level: "info" | "warn", line: string): boolean {
     if (line === this.#told) return false;
     this.#told = line;
@@ -401,7 +401,7 @@ export class Replica {
 }
 
 /**
- * Whether the database has gone back in time, and has not taken the head that says so. A later try may work even after a refusal: the
+ * Whether the database was rolled back, and we have failed to mark its head as stopped. A later try may work even after a refusal: the
  * restore of a dump brings keys and rights last.
  */
 function isStopPending(error: Error): error is QuorateError & { readonly cause: Error } {

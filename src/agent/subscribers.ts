@@ -14,7 +14,7 @@ export interface Subscriber {
   refused(session: number, sequence: number, refusal: Refusal): void;
   /** The progress of a tracked command. Also called if another proposer in this session tracks it. */
   progressed(session: number, sequence: number, state: ProgressState): void;
-  /** The leader changed, or the link to it broke: forwarded commands may be lost. */
+  /** Unanswered commands may be lost: there is a new leader, the link to it is back, or a snapshot was restored. */
   interrupted(): void;
   /** Role, term, leader or members changed. */
   statusChanged(): void;

@@ -24,7 +24,7 @@ const leaderRetryMs = 1000;
 const answerTimeoutMsMin = 300;
 /** But we wait for this many round trips: TCP, TLS, the handshake and the status take one each. */
 const answerRoundTrips = 5;
-/** The round trip may be overrated, so a call must have time left for the next agent. */
+/** Caps that wait: we may overestimate the round trip, and a call needs time left for the next agent. */
 const linkMsMax = 2500;
 /** An election is usually over within this time. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
@@ -127,7 +127,7 @@ export class AgentSearch {
   /** Tries the next agent that may be better, unless an attempt is in progress. Pauses after a round without success. */
   #seek(): void {
     clearTimeout(this.#retry);
-    const targets = this.#closed || this.#candidate !== undefined ? undefined : this.#better();
+    const targets = this.#closed || this.#candidate !== undefined ? undefined : this.#betterTargets();
     if (targets === undefined) return;
     const target = targets[this.#tried];
     this.#tried = target === undefined ? 0 : this.#tried + 1;
@@ -139,7 +139,7 @@ export class AgentSearch {
   }
 
   /** Addresses that may be better than the agent in use. Undefined if there is no reason to search. */
-  #better(): readonly string[] | undefined {
+  #betterTargets(): readonly string[] | undefined {
     const targets = this.#pool.targets(this.#cluster.own);
     const current = this.#current;
     const first = this.#cluster.own === undefined ? this.#pool.found : undefined;
@@ -232,7 +232,7 @@ export class AgentSearch {
     this.#answerTimer = setTimeout(() => {
       const hasChoice = this.#needsAgent
         ? this.#pool.targets(this.#cluster.own).length > 1
-        : contact.report === undefined && this.#better()?.[this.#tried] !== undefined;
+        : contact.report === undefined && this.#betterTargets()?.[this.#tried] !== undefined;
       if (!hasChoice) return this.#startAnswerTimer(contact);
       if (this.#answerTimeoutMs < limits.clientSilenceMsMax) this.#cluster.skippedEarly();
       const why = `nothing came back within ${timeoutMs} ms`;
@@ -288,7 +288,8 @@ export class AgentSearch {
   /** Leaves a candidate that is no longer of use, and goes on. */
   #reconsider(): void {
     const candidate = this.#candidate?.target;
-    if (candidate !== undefined && this.#better()?.includes(candidate) !== true) this.#leaveCandidate();
+    if (candidate !== undefined && this.#betterTargets()?.includes(candidate) !== true)
+      this.#leaveCandidate();
     this.#seek();
   }
 

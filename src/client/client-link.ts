@@ -312,7 +312,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     const reader = new ByteReader(frame.head);
     const number = reader.uint32();
     if (number === 0) {
-      this.#told(frame, reader);
+      this.#handlePush(frame, reader);
       return;
     }
     const request = this.#requests.get(number);
@@ -334,7 +334,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   }
 
   /** Handles a frame that the agent pushed without a request. */
-  #told(frame: Frame, reader: ByteReader): void {
+  #handlePush(frame: Frame, reader: ByteReader): void {
     const users = this.#users.get(frame.group) ?? [];
     if (frame.kind === "failed") {
       const failure = readToEnd(failureLayout, reader, emptyBytes);

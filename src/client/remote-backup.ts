@@ -25,7 +25,7 @@ export interface RemoteBackupOptions {
   readonly listedBy?: Uint8Array | undefined;
   readonly credentials?: Credentials | undefined;
   readonly token?: Uint8Array | undefined;
-  /** The caller's id, if it is an agent. */
+  /** The client's name. An agent passes `clientNameOf(id)`, not its bare id. */
   readonly name?: string;
   readonly group: string;
   readonly at: ReadAt;

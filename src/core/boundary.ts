@@ -14,7 +14,7 @@ import type { WireVersion } from "./wire-version.ts";
 export interface Now {
   readonly monotonic: Micros;
   readonly wall: Micros;
-  /** How much longer to wait for peers, because this agent is busy or starved of CPU. Absent: no longer. */
+  /** How much longer to wait for peers, because this agent is busy or starved of CPU. Absent: 0. */
   readonly slack?: Micros;
   /** For how long this agent has stood still so far, in pauses of seconds. Absent: not at all. */
   readonly paused?: Micros;
@@ -171,9 +171,9 @@ export interface LogStatus {
   readonly contradiction?: Contradiction | undefined;
   /** After the same entries up to this index, its state differed from the leader's. */
   readonly divergedAt?: LogIndex;
-  /** Of its state there, for the host to remember. Absent in Byzantine groups. */
+  /** The digest of its state at `divergedAt`, for the host to remember. Absent in Byzantine groups. */
   readonly divergedDigest?: Uint8Array;
-  /** Its state differed there before a restart. The replay will end with the event `diverged` or `converged`. */
+  /** The index at which its state differed before a restart. The replay will end with the event `diverged` or `converged`. */
   readonly divergedBefore?: LogIndex;
   /** Byzantine groups only: the last reported state of each member, this one included. Members that were never heard are missing. */
   readonly standings?: readonly ReplicaStatus[];
@@ -319,7 +319,7 @@ export interface Outbox<P extends Protocol> {
   /**
    * Entries that are committed AND durable here, in order from the base's index + 1, each once per process, and at most the
    * commit window ahead of `applied`. After a `restore` they continue after that snapshot. Runs end at checkpoints. There
-   * `digestAfter` asks for the state's digest and, in pbft, for a snapshot at exactly that index.
+   * `digestAfter` asks for the state's digest. If `snapshotDue` is true after that, the driver takes a snapshot at exactly that index.
    */
   readonly commits: Lane<Commit>;
   readonly events: Lane<P["event"]>;

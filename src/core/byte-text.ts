@@ -18,7 +18,7 @@ export function toBase64Url(bytes: Uint8Array): string {
   return inDigits(bytes, urlDigitCodes);
 }
 
-/** Decodes once. To append each digit to a string takes longer than an election timeout for a megabyte. */
+/** Collects character codes and makes one string: for a megabyte, appending each digit takes longer than an election timeout. */
 function inDigits(bytes: Uint8Array, alphabet: Uint8Array): string {
   const codes = new Uint8Array(Math.ceil(bytes.length / 3) * 4);
   for (let at = 0, to = 0; at < bytes.length; at += 3) {

@@ -42,7 +42,7 @@ export function isAgentId(name: unknown): name is AgentId {
 /** The group that `up` and `agent` run, and that clients use unless they name another. */
 export const groupDefault = "main";
 
-/** For a command in a hint. Without it, the command works on `main`. */
+/** The `--group` option for a shell command in a hint. Empty for the default group. */
 export function groupOption(group: string): string {
   return group === groupDefault ? "" : ` --group ${group}`;
 }

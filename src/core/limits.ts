@@ -258,11 +258,11 @@ const declared = {
   segmentBytes: 16_777_216, // 16 MiB
   /** disk: One block, header included. More records wait for the next sync. */
   blockBytesMax: 4_194_304, // 4 MiB
-  /** Records are copied in pieces of this size, to keep the event loop responsive. */
+  /** Bytes of records copied forward in one step, to keep the event loop responsive. Snapshot files are synced after as many. */
   pieceBytesMax: 1_048_576, // 1 MiB
   /** Runs of records copied into one piece. Each may lie in a block of its own. */
   runsCopiedMax: 256,
-  /** Zeros written to the next segment in one step, unless the log is ahead. */
+  /** Zeros written to the next segment between two syncs. More if the active segment fills faster. */
   zeroedBytesMax: 262_144, // 256 KiB
   /** Read-ahead when blocks are read back from the journal. */
   readAheadBytes: 65_536, // 64 KiB

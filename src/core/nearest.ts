@@ -1,6 +1,6 @@
 /** Suggests the right name for a misspelt one. */
 
-/** The known name that is closest; undefined if all differ by more typing errors. */
+/** The known name that is closest; undefined if none is close enough. `errorsMax`: how many typing errors it may differ by. */
 export function nearest(name: string, names: Iterable<string>, errorsMax: number = 2): string | undefined {
   const wrong = simplified(name);
   let best: string | undefined;

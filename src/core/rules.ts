@@ -43,9 +43,9 @@ export interface KindOfState {
   readonly name: string;
   /** The version that the group follows, or `noVersion`. */
   readonly version: number;
-  /** Lower than `version` if our snapshot was migrated without new rules. Members without such a snapshot still need them. */
+  /** The version under the rules in force. Below `version` if our snapshot was migrated without new rules; those must still be logged. */
   readonly versionByRules?: number;
-  /** We assume that all members have it, until one reports otherwise. Other kinds wait for their reports. */
+  /** We assume that all members have it, until one reports otherwise. The first command of another kind waits for the members' reports. */
   readonly isStandard: boolean;
   /** A command for it has taken effect, or the group still follows the first rules, which count every kind. */
   readonly isUsed: boolean;

@@ -46,7 +46,7 @@ export class FileLoader {
   }
 
   /**
-   * Loads what is new, unless a pass runs or has just ended. `isLate`: a takeover may be near. If it replaces this very head, it then has
+   * Loads what is new, unless a pass runs or has just ended. `isLate`: a takeover may be near. A takeover from this very head then has
    * nothing left to load. Resolves to whether it has completed a pass. Rejects as `load` does; a later pass repeats what has failed.
    */
   async follow(head: Head, isLate: boolean): Promise<boolean> {
@@ -146,8 +146,8 @@ export class FileLoader {
     try {
       return (await this.#engine.parts([after], count))[0]!;
     } catch (error) {
-      const mayPass = (error as QuorateError).code === "CANNOT_CONNECT";
-      if (!mayPass || count <= countMin || pass !== this.#pass) throw error;
+      const isTransient = (error as QuorateError).code === "CANNOT_CONNECT";
+      if (!isTransient || count <= countMin || pass !== this.#pass) throw error;
       return this.#page(pass, after, countMin, countMin);
     }
   }

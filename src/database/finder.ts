@@ -15,8 +15,8 @@ const provenMs = 500;
 const firstCheckMs = { least: 1000, most: 2 ** 31 - 1 };
 
 /**
- * The last writer that this process has seen at work, and until when that counts. A command opens twice, and need wait only once.
- * It can't hand its finder to its clients: a later client needs a new proof, and must forget a rollback after `recover`.
+ * The last writer that this process has seen at work, and until when that counts. A CLI command opens two finders, and only the first
+ * waits for a renewal. They can't be one: a later client needs a new proof, and must forget a rollback after `recover`.
  */
 let proven = { url: "", writer: "", untilMs: 0 };
 

@@ -42,7 +42,7 @@ const undefinedTable = "42P01";
 /** Another replica has just created the tables. */
 const duplicates = new Set(["23505", "42P07", "42710"]);
 /** A prepared statement is missing, or there twice: a pooler has given us another connection. */
-const ofPoolers = new Set(["26000", "42P05"]);
+const poolerErrorCodes = new Set(["26000", "42P05"]);
 /** Refusals of a connection that only their text tells apart: node-postgres gives them no code, and PgBouncer one for most errors. */
 const refusedLogin =
   /SASL|SSL|certificate|authentication failed|no such (user|database)|unsupported startup parameter/;
@@ -107,7 +107,7 @@ export class Postgres implements Engine {
       generation,
       stopped = "",
     } = row;
-    this.#leaveIfStill(Number(number));
+    this.#reconnectIfHeadUnchanged(Number(number));
     return {
       epoch: Number(epoch),
       number: Number(number),
@@ -207,7 +207,7 @@ export class Postgres implements Engine {
   }
 
   /** An old primary may stay up after a failover. A process that only reads gets no error there, and would never hear of the next replica. */
-  #leaveIfStill(number: number): void {
+  #reconnectIfHeadUnchanged(number: number): void {
     const nowMs = performance.now();
     if (number === this.#seen.number) {
       if (nowMs - this.#seen.sinceMs < stillMsMax || this.#pool.ending) return;
@@ -320,7 +320,7 @@ export class Postgres implements Engine {
       if (error instanceof QuorateError) throw error;
       const { code = "" } = error as pg.DatabaseError;
       // The writer retries, without prepared statements from now on.
-      if (ofPoolers.has(code)) this.#mayPrepare = false;
+      if (poolerErrorCodes.has(code)) this.#mayPrepare = false;
       throw this.#failure(error as pg.DatabaseError);
     }
   }
@@ -338,7 +338,7 @@ export class Postgres implements Engine {
         error,
       );
     // A login, a database or a right is missing.
-    if ((/^(28|3D|3F|42)/.test(code) && !ofPoolers.has(code)) || refusedLogin.test(error.message))
+    if ((/^(28|3D|3F|42)/.test(code) && !poolerErrorCodes.has(code)) || refusedLogin.test(error.message))
       return notDone(
         "DENIED",
         message,

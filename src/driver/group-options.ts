@@ -68,7 +68,7 @@ export interface GroupOptions extends GroupTuning, QuorumOptions {
   readonly snapshotLogBytes?: number | undefined;
   /**
    * Most bytes of the log before a snapshot that are kept for members that lag. A member that misses more gets the snapshot.
-   * At least the size of the snapshot is always kept. Default 256 MiB.
+   * Default 256 MiB. Raft and Multi-Paxos raise the limit to the snapshot's size if that is more. PBFT caps it at 16 MiB.
    */
   readonly logHeldBytes?: number | undefined;
 }

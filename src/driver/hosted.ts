@@ -102,7 +102,7 @@ export interface GroupObserver {
   /** The state was replaced by a snapshot of this index. The entries in between are not reported. */
   restored(index: LogIndex): void;
   snapshotNews(news: SnapshotNews): void;
-  /** An entry with new rules is about to be written: from now on, earlier programs must not open the data folder. Must not fail. */
+  /** An entry or a restored snapshot brings new rules: from now on, earlier programs must not open the data folder. Must not fail. */
   rulesComing?(): void;
   /** The group has stopped here because of an error; other groups continue. This is the last call. */
   failed(error: QuorateError): void;

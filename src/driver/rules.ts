@@ -254,8 +254,8 @@ export class GroupRules {
   }
 
   /**
-   * The group may have waited only for a member that is gone now. The leader does not look at once: an earlier program could not
-   * learn of its removal together with newer rules, nor come back after a repair.
+   * Newer rules may have waited only for a member that was just removed. The leader checks again after a delay: a member with an
+   * earlier program can't read the entry with newer rules, so it might miss its removal and could not rejoin after a repair.
    */
   membersChanged(): void {
     if (this.#hasExchanged && this.#leader === this.#host.self)
@@ -408,8 +408,10 @@ export class GroupRules {
     if (target.number < 2) return;
     const now = this.#host.now();
     // If the members have different kinds of state, log those that all have.
-    const mustSay = rules.inForce.number > 1 && rules.inForce.kinds === undefined && missing.size > 0;
-    if (!(this.#isNewer(target) || mustSay || this.#mustNameKinds) || now < this.#changingUntil) return;
+    const mustLogCommonKinds =
+      rules.inForce.number > 1 && rules.inForce.kinds === undefined && missing.size > 0;
+    if (!(this.#isNewer(target) || mustLogCommonKinds || this.#mustNameKinds) || now < this.#changingUntil)
+      return;
     this.#changingUntil = (now + repeatMicros) as Micros;
     this.#repeatAt = this.#changingUntil;
     const payload = new ByteWriter();

@@ -6,7 +6,7 @@
 import { microsFromMs, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 
-/** A heartbeat and its answer each wait for a turn, a peer's turns may be longer than ours, and a follower may use only half of the slack. */
+/** A heartbeat and its answer each wait for a turn, a peer's turns may be longer than ours, and some followers get only half the slack. */
 const latenessFactor = 6;
 /** Up to this many idle groups get no slack for load. With slack for their leader searches, they would fail over more slowly. */
 const fewGroups = limits.searchingGroupsMax;

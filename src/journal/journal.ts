@@ -24,7 +24,7 @@ export interface JournalOptions {
   readonly checksum: Checksum;
   /** The journal was created with its folder (`beginJournal`), so a missing one is an error. Default: create it if it is missing. */
   readonly begun?: boolean;
-  /** Runs a task soon, after waiting ones. Used for pieces of zeroing and copying. */
+  /** Runs a task soon, after waiting ones. Used for each piece of copying, and to report the end of `close`. */
   readonly schedule: (task: () => void) => void;
   /** Length of a segment, in whole sectors. Default `limits.segmentBytes`. */
   readonly segmentBytes?: number;
@@ -235,7 +235,7 @@ export class Journal {
     group.restartsAt = group.last + 1;
   }
 
-  /** Reads and checks the whole journal, blocking, for `quorate journal check`. */
+  /** Reads and checks the whole journal; blocking. Use `inspectJournal` for one that is not open. */
   check(): JournalReport {
     return inspectJournal(this.#o.disk, this.#o.id, this.#o.checksum);
   }
@@ -284,14 +284,14 @@ export class Journal {
     const withDirectoryBytes = builder.byteLength + this.#directoryBytes;
     // The directory that records a group's restart goes into one block with its first new record, so that a crash keeps both
     // or none.
-    const begins = builder.runs.some(({ group, copied }) => group.restartsAt !== undefined && !copied);
-    let directory = (begins || this.#directoryWanted) && active.fits(withDirectoryBytes);
+    const restartsGroup = builder.runs.some(({ group, copied }) => group.restartsAt !== undefined && !copied);
+    let directory = (restartsGroup || this.#directoryWanted) && active.fits(withDirectoryBytes);
     this.#directoryWanted = false;
     if (builder.isEmpty && !directory) {
       this.#flushWanted = false;
       return;
     }
-    if (!active.fits(begins ? withDirectoryBytes : builder.byteLength)) {
+    if (!active.fits(restartsGroup ? withDirectoryBytes : builder.byteLength)) {
       this.#waitsForSegment = !this.#store.advance();
       if (this.#waitsForSegment) {
         this.#store.prepare(true);

@@ -28,7 +28,7 @@ export function recoverJournal(
   const found = orderBlocks(scans);
   const groups = new Map<GroupName, JournalGroup>();
   /** For each group, the position of the last block that proves its last record number. */
-  const told = new Map<JournalGroup, number>();
+  const lastProofAt = new Map<JournalGroup, number>();
   const groupUpTo = (name: GroupName, last: number): JournalGroup => {
     const group = groups.get(name) ?? new JournalGroup(name);
     groups.set(name, group);
@@ -42,12 +42,12 @@ export function recoverJournal(
     for (const run of body.runs) {
       const group = groupUpTo(run.name, run.first + run.count - 1);
       // Copied records have old numbers and prove nothing about later ones.
-      if (!run.copied) told.set(group, position);
+      if (!run.copied) lastProofAt.set(group, position);
       group.index.add(place, run);
     }
     for (const line of body.directory ?? []) {
       const group = groupUpTo(line.name, line.last);
-      told.set(group, position);
+      lastProofAt.set(group, position);
       group.needed = Math.max(group.needed, line.needed);
       // Later directories repeat the damage, unless the group was restarted.
       group.damaged = line.damaged;
@@ -56,7 +56,7 @@ export function recoverJournal(
   const gap = found.gaps.at(-1) ?? -1;
   for (const group of groups.values()) {
     // After missing blocks, only a later record or directory proves that the group lost no record there.
-    const doubtful = gap > (told.get(group) ?? -1);
+    const doubtful = gap > (lastProofAt.get(group) ?? -1);
     group.index.dropBelow(group.needed);
     if (doubtful || !group.index.holds(group.needed, group.last)) group.damaged = true;
   }

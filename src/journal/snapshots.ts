@@ -99,7 +99,10 @@ export class SnapshotStore {
     return found;
   }
 
-  /** Deletes the group's complete snapshots except these, and the part of an older one that has arrived. A newer one may still be resumed. */
+  /**
+   * Deletes the group's complete snapshots except these. Also deletes a partly received snapshot that is older than all of these;
+   * a newer one may still be resumed.
+   */
   keepOnly(group: GroupName, indices: ReadonlySet<LogIndex>): void {
     const isUnneeded = ({ kind, index }: SnapshotFileName): boolean =>
       kind === "whole" ? !indices.has(index) : kind === "arriving" && index < Math.min(...indices);

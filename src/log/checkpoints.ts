@@ -41,7 +41,7 @@ export function receiveCheckpoint(state: LogState, theirs: Checkpoint): void {
 
 /** For heartbeats. A leader that doubts its own state must not accuse others with it. */
 export function trustedCheckpoint(state: LogState, leading: LeaderState): Checkpoint | undefined {
-  return state.isSuspect ? leading.majorityCheckpoint : state.checkpoints.at(-1);
+  return state.mayHaveDiverged ? leading.majorityCheckpoint : state.checkpoints.at(-1);
 }
 
 /** Counts the digest in a heartbeat answer. If a majority of the voters has it, the leader compares its own with it. */
@@ -87,7 +87,7 @@ function diverge(state: LogState, own: Checkpoint): void {
 
 /** Ends the report of a state that differs, if there is one. */
 export function converge(state: LogState): void {
-  if (!state.isSuspect) return;
+  if (!state.mayHaveDiverged) return;
   state.diverged = state.divergedBefore = undefined;
   state.out.events.push({ kind: "converged" });
 }

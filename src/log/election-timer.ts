@@ -96,7 +96,7 @@ export function endBackOff(state: LogState): void {
  * This agent has voted and restarted its timer. An election takes two syncs in a row. On slow disks that is longer than the timeout,
  * and each election would interrupt the one before. So we wait twice as long after each further vote (R100).
  */
-export function waitForResult(state: LogState): void {
+export function backOffAfterVote(state: LogState): void {
   const beyond = state.votesWithoutLeader - votesBeforeBackOff;
   if (beyond <= 0 || state.deadline === never) return;
   const factor = Math.min(2 ** beyond, voteBackOffFactorMax) / backOffFactor(state);

@@ -24,7 +24,7 @@ import {
   electionDeadline,
   resetElectionTimer,
   shareOfSlack,
-  waitForResult,
+  backOffAfterVote,
 } from "./election-timer.ts";
 import { hasWaitingReads, refuseReads, refuseUncommittedReads } from "./reads.ts";
 import { persistTerm } from "./records.ts";
@@ -177,7 +177,7 @@ export function becomeCandidate(
   state.role = role;
   state.votesWithoutLeader += 1;
   resetElectionTimer(state);
-  waitForResult(state);
+  backOffAfterVote(state);
 }
 
 /** Records an answer to a candidate. False: it does not count. */
@@ -246,7 +246,7 @@ export function voteFor(
   }
   if (granted) {
     startElectionTimer(state);
-    waitForResult(state);
+    backOffAfterVote(state);
   }
   return granted;
 }

@@ -131,7 +131,7 @@ export function decodeMembers(payload: Uint8Array): Members {
 /** Metadata of a snapshot's last entry. */
 export interface Anchor {
   readonly term: Term;
-  /** The latest logged time up to that entry, in microseconds. */
+  /** The logged time at the end of the log when the snapshot was taken, in microseconds. At least that of the entry. */
   readonly time: number;
   /** The members as of that entry. */
   readonly members: Members;

@@ -124,7 +124,7 @@ export function takeRun(state: LogState, from: AgentId, run: Run): boolean {
 export function receiveHeartbeat(state: LogState, from: AgentId, message: Heartbeat): void {
   const isLeader = acceptLeader(state, from, message.term);
   const pledge = isLeader ? pledgeVote(state) : undefined;
-  // First, so that the answer has the result: the group may hibernate after it.
+  // Compare digests before we answer, so that the answer reports a difference: the group may hibernate after this heartbeat.
   if (isLeader && message.checkpoint !== undefined) receiveCheckpoint(state, message.checkpoint);
   // Rounds restart in each term, and the sender may lead again in ours. There, the old round would confirm newer reads (R14).
   answerHeartbeat(state, from, isLeader ? message.round : refusalRound, pledge);

@@ -138,7 +138,7 @@ function isSettled(state: LogState): boolean {
     delivery.applied === log.last &&
     pending.durableIndex === log.last &&
     confirmedReads.length === 0 &&
-    !state.isSuspect
+    !state.mayHaveDiverged
   );
 }
 
@@ -160,7 +160,7 @@ export function receiveHibernating(
 ): void {
   peer.heard(state.now.monotonic);
   const { idle } = leading;
-  // The peer got another message after `hibernate`, which wakes it, or the group is no longer idle.
+  // The peer got entries or a heartbeat after `hibernate`, and these wake it. Or the group is no longer idle.
   if (message.last !== state.log.last || !idle.asked.delete(peer) || !isIdle(state, leading)) return;
   idle.hibernatingPeers.add(peer);
   updateHibernation(state, idle);

@@ -50,7 +50,7 @@ export function changeMembers(state: LogState, change: MemberChange): { kind: "a
   if (result.kind === "fault") return { kind: "badChange", fault: result.fault };
   const planned = result.members;
   if (isSameMembers(planned, members)) return { kind: "accepted" };
-  const silent = silentMajority(state, role, planned.next);
+  const silent = blockingSilentVoters(state, role, planned.next);
   if (silent.length > 0) return { kind: "notReady", agents: silent };
   // If no member has to catch up, skip the plan.
   const isDue = mayEnterJoint(state, role, planned);
@@ -59,7 +59,11 @@ export function changeMembers(state: LogState, change: MemberChange): { kind: "a
 }
 
 /** The silent voters in `next`, if the rest are not a quorum. New members are never silent: the change waits for them. */
-function silentMajority(state: LogState, leading: LeaderState, next: readonly AgentId[]): readonly AgentId[] {
+function blockingSilentVoters(
+  state: LogState,
+  leading: LeaderState,
+  next: readonly AgentId[],
+): readonly AgentId[] {
   const since = state.now.monotonic - state.electionTimeoutMax;
   if (leading.awakeSince >= since) return [];
   const silent = next.filter((id) => {

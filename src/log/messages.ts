@@ -306,7 +306,7 @@ export interface BaseRecord {
   readonly kind: "base";
   readonly index: LogIndex;
   readonly term: Term;
-  /** The latest logged time up to `index`, in microseconds. Later entries continue from here. */
+  /** At least the logged time at `index`, in microseconds. A leader without later entries continues from here. */
   readonly time: number;
   /** The members as of `index`. */
   readonly members: Members;

@@ -67,7 +67,7 @@ import {
   receiveMatched,
   receiveRejected,
   sendDeferred,
-  snapshotDelivered,
+  snapshotTransferEnded,
   stopDeferring,
 } from "./replication.ts";
 import { anchorNow, baseMayBeDurable, snapshotArrived, snapshotTaken } from "./snapshots.ts";
@@ -105,7 +105,7 @@ function toLeader<M extends { readonly term: Term }>(
 }
 
 /** Refusals and read answers, from any member or the known leader: a leader may still answer after its removal. */
-function fromPastLeader<M>(receive: Handler<M>): Handler<M> {
+function fromMemberOrLeader<M>(receive: Handler<M>): Handler<M> {
   return (state, from, message) => {
     if (from === state.leader || state.isMember(from)) receive(state, from, message);
   };
@@ -131,11 +131,11 @@ const handlers: Handlers<Exclude<LogMessage | LogPromise, ElectionMessage | Camp
   hibernating: toLeader(receiveHibernating),
   wakeUp: receiveWakeUp,
   forward: forCallers(receiveForward),
-  forwardRefused: fromPastLeader(({ out }, _, { commands, refusal }) =>
+  forwardRefused: fromMemberOrLeader(({ out }, _, { commands, refusal }) =>
     out.events.push({ kind: "refused", commands, refusal }),
   ),
   readRequest: forCallers(receiveReadRequest),
-  readAnswer: fromPastLeader(receiveReadAnswer),
+  readAnswer: fromMemberOrLeader(receiveReadAnswer),
 };
 
 export class ReplicatedLog implements LogCore<LogProtocol> {
@@ -435,7 +435,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
 
   // ── snapshots ──
 
-  /** Term, logged time and members as of the applied index. */
+  /** Term and members as of the applied index, and the logged time at the end of the log. */
   anchor(): Uint8Array {
     return anchorNow(this.#state);
   }
@@ -472,7 +472,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     const { role } = state;
     const peer = role.kind === "leader" ? role.peers.get(to) : undefined;
     if (role.kind !== "leader" || peer === undefined) return;
-    snapshotDelivered(state, role, peer, index, outcome);
+    snapshotTransferEnded(state, role, peer, index, outcome);
   }
 
   /**

@@ -82,7 +82,8 @@ function sendEntries(state: LogState, leading: LeaderState, peer: Progress): boo
   if (packed === undefined) {
     const first = peer.next;
     const load = state.load(first, state.limits.appendBytesMax, (run) => {
-      if (load === peer.load && isPeer(state, leading, peer)) entriesLoaded(state, leading, peer, first, run);
+      if (load === peer.load && isStillPeer(state, leading, peer))
+        entriesLoaded(state, leading, peer, first, run);
     });
     peer.load = load;
     return false;
@@ -188,8 +189,8 @@ function noteCommitSent(state: LogState, peer: Progress, reaches: LogIndex): voi
  * Sends a peer the new commit index, unless an append just did. Under load this waits for the next append (`lazy`), to save
  * messages. It is urgent if the peer forwarded commands that are now committed, since its callers wait. So is a large commit for
  * a peer of the quorum: if it came with the next append, applying it would delay the acknowledgement. That gives 6 to 13 %
- * more locks with three agents and 64 callers. Telling the spare peer, too, gains nothing. If peers apply only after they have
- * acknowledged, we lose a tenth on two cores.
+ * more locks a second with three agents and 64 callers. Two alternatives were measured: an urgent commit for the spare peer gains
+ * nothing, and peers that acknowledge first and apply afterwards cost a tenth of the throughput on two CPU cores.
  */
 function sendCommit(state: LogState, leading: LeaderState, peer: Progress): void {
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
@@ -261,7 +262,7 @@ function sendEntryToCompare(state: LogState, leading: LeaderState, peer: Progres
   }
   state.load(index, 1, (run) => {
     // The log may have been compacted since.
-    const isThere = run !== undefined && index > state.log.start && isPeer(state, leading, peer);
+    const isThere = run !== undefined && index > state.log.start && isStillPeer(state, leading, peer);
     if (isThere) sendUncounted(state, peer, index, [entryIn(run, index)]);
   });
 }
@@ -321,7 +322,7 @@ export function peerLinkChanged(state: LogState, leading: LeaderState, peer: Pro
   const behind = peer.matched === 0 || peer.matched < start ? last : peer.matched;
   if (peer.mode !== "snapshot") peer.probeFrom((behind + 1) as LogIndex);
   peer.probeSent = !up;
-  // An unreachable successor may still win if it got the request.
+  // Abandon the transfer and accept commands again. The successor may still win if it got the request.
   if (!up && leading.transfer?.to === peer.id) leading.transfer = undefined;
   // There are no entries to probe with. The answer to this heartbeat triggers a new snapshot offer.
   if (up && peer.mode === "snapshot") sendHeartbeat(state, leading, peer);
@@ -329,7 +330,7 @@ export function peerLinkChanged(state: LogState, leading: LeaderState, peer: Pro
 }
 
 /** Whether neither the leader's role nor the peer has changed, so that a journal read for that peer still counts. */
-function isPeer(state: LogState, leading: LeaderState, peer: Progress): boolean {
+function isStillPeer(state: LogState, leading: LeaderState, peer: Progress): boolean {
   return state.role === leading && leading.peers.get(peer.id) === peer;
 }
 
@@ -354,7 +355,7 @@ function entriesLoaded(
 }
 
 /** A snapshot transfer ended. After a failure, a later heartbeat starts it again. */
-export function snapshotDelivered(
+export function snapshotTransferEnded(
   state: LogState,
   leading: LeaderState,
   peer: Progress,

@@ -8,7 +8,7 @@ import type { LeaderState, LogState } from "./state.ts";
 /** How much longer a leader waits for its disk if no other would do better. After that, clients should learn that it is stuck. */
 const extraWait = microsFromMs(1500);
 
-/** Call this at each heartbeat. We time one entry after the other, so that writes pay nothing. */
+/** Call this at each heartbeat. It times the commit of one sampled entry at a time, so writes need no bookkeeping. */
 export function notePace(state: LogState, { pace }: LeaderState): void {
   const now = state.now.monotonic;
   if (state.pending.durableRecord > pace.durableRecord) {

@@ -1,7 +1,7 @@
 /**
- * Snapshots replace the older part of the log. The core knows a snapshot's name and *anchor*: the term, logged time and
- * members as of its last entry. The newest one is the base, from which the state starts after a restart. The log starts at
- * the base or before it (`compaction.ts`).
+ * Snapshots replace the older part of the log. The core knows a snapshot's name and *anchor*: the term and members as of
+ * its last entry, and a logged time no earlier than that entry's. The newest snapshot is the base, from which the state starts
+ * after a restart. The log starts at the base or before it (`compaction.ts`).
  */
 import { assert, present, type AgentId, type Snapshot } from "../core/index.ts";
 import { stopOnEntryConflict } from "./contradiction.ts";

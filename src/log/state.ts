@@ -101,7 +101,7 @@ export interface IdleState {
   /** The end of the log and the round at the last heartbeat. Undefined: a lease read or a wake-up came since. */
   last: LogIndex | undefined;
   round: number;
-  /** Peers that have yet to answer `hibernate`, and the beat at which it was sent. Any other message to a peer removes it. */
+  /** Peers that have yet to answer `hibernate`, and the beat at which it was sent. A heartbeat to a peer removes that peer. */
   readonly asked: Map<Progress, number>;
   /** Peers that hibernate. They have the whole log and get no heartbeats. */
   readonly hibernatingPeers: Set<Progress>;
@@ -353,13 +353,13 @@ export class LogState extends MemberState<LogProtocol> {
   }
 
   /** Its state differs, or did before a restart and the replay has yet to tell. */
-  get isSuspect(): boolean {
+  get mayHaveDiverged(): boolean {
     return (this.diverged ?? this.divergedBefore) !== undefined;
   }
 
   /** As a leader it would refuse writes, or answer from a state that may be wrong. */
   get isUnfitToLead(): boolean {
-    return this.isDiskFull || this.isSuspect;
+    return this.isDiskFull || this.mayHaveDiverged;
   }
 
   /** The priority that counts for transfers of leadership (R42). */

@@ -176,7 +176,7 @@ function isAgent(value: unknown): boolean {
 
 /** Why a request failed. Request number 0 stands for commands. */
 export const failures = ["unknownGroup", "overloaded", "closed"] as const;
-/** Or why the client's role does not allow it. Only groups with roles say that. */
+/** One of `failures`, or `denied`: why the client's role forbids the request. Only groups with roles deny. */
 export type RequestFailure = (typeof failures)[number] | { readonly denied: string };
 const failureKind = oneOf("a failure", [...failures, "denied"] as const);
 export const failureLayout: Layout<RequestFailure> = {

@@ -13,7 +13,7 @@ const requestRestBytesMax = 8192;
 
 /** A cursor into the changes that an agent reports. Each agent numbers them itself, and starts over when it restarts. */
 export interface Mark {
-  /** Identifies the agent and its generation. */
+  /** Identifies the agent and its current run. */
   readonly of: string;
   readonly revision: number;
 }
@@ -60,7 +60,7 @@ export interface FleetReport {
   /** How long ago it last met an agent with the same values. */
   readonly convergenceLagMs: number;
   readonly keys: number;
-  /** False: its port was taken, and everything goes over streams. */
+  /** False: all gossip uses TCP, because of keys, a forwarded address, `datagrams: false`, or a UDP port that is taken. */
   readonly datagrams: boolean;
 }
 
@@ -79,7 +79,7 @@ export type FleetAnswer =
   | { readonly kind: "there" }
   /** The agent's ledger is full. Nothing was changed. */
   | { readonly kind: "full" }
-  /** The version is invalid, or the change does not fit the key. */
+  /** The version or the key is invalid, or the value is nested too deeply or holds too much. */
   | { readonly kind: "refused"; readonly why: string }
   /** The answer exceeds `limits.replyBytesMax`. */
   | { readonly kind: "tooLarge"; readonly byteLength: number }

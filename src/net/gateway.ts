@@ -71,7 +71,7 @@ export interface GroupStatus {
   }[];
   /** Only with `pbft`: what each member last reported of itself, this one included. */
   readonly standings?: readonly ReplicaStatusView[];
-  /** The index at which its state differed from the leader's (PBFT: a quorum's) after the same entries. Absent if it never did. */
+  /** The index at which its state differed from the leader's (PBFT: a quorum's) after the same entries. Absent unless it still does. */
   readonly divergedAt?: number;
   /** By which rules it applies entries. Absent where the agent's program does not say it. */
   readonly rules?: RulesReport;
@@ -206,8 +206,8 @@ export interface Gateway {
   /** `lost`: the question may not have arrived; ask again. */
   query(question: Uint8Array, at: "linearizable" | "local", done: (result: QueryResult) => void): Cancel;
   /**
-   * Long poll: answers once there is a change from index `from` on, or the history there is gone. It also answers without a change after
-   * many changes of other keys, so that the next question does not start where the history is gone.
+   * Long poll: answers once there is a change from index `from` on, or the history there is gone. If only other keys change, it answers
+   * without a change after about a second, so that the next question does not start where the history is gone.
    */
   changes(filter: Uint8Array, from: number, done: (result: ChangesResult) => void): Cancel;
   /** Long poll: answers once an entry at index `from` is applied; a run of at least one entry. */

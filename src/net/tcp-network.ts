@@ -148,7 +148,7 @@ export class TcpNetwork implements Network {
     }
     if (channel === "stream") link.lazy.delete(group);
     this.#post(link, group, channel, message);
-    this.#wait(link);
+    this.#markForFlush(link);
   }
 
   #post(link: Link, group: GroupName, channel: Channel, message: object): void {
@@ -166,10 +166,10 @@ export class TcpNetwork implements Network {
     const version = link?.versionOf("control");
     if (link === undefined || version === undefined || !hasFrame(version, "pulse")) return;
     link.send(pulseFrame, "control", true);
-    this.#wait(link);
+    this.#markForFlush(link);
   }
 
-  #wait(link: Link): void {
+  #markForFlush(link: Link): void {
     if (!this.#waiting.includes(link)) this.#waiting.push(link);
   }
 

@@ -135,7 +135,7 @@ export class Streams {
     return this.#streams.get(address)?.member;
   }
 
-  /** `member`: the agent that dialled. If it listens where we were refused, its keys have been put right since. */
+  /** `member`: the agent that dialled. We forget an earlier refusal at `listensAt`: our keys fit each other now. */
   accept(
     connection: Connection,
     member: AgentId,

@@ -287,7 +287,7 @@ export function tooLarge(what: string, bytesMax: number): QuorateError {
   );
 }
 
-/** As peers repeat it. In any other spelling, it would seem to be that of another member with our name. */
+/** Our address in the spelling that peers send back. Otherwise we would take our own card for a rival with our name. */
 function ownAddress(host: string, port: number): Address {
   const bytes = ipBytes(host);
   return bytes === undefined ? (formatAddress({ host, port }) as Address) : addressOf({ host: bytes, port });

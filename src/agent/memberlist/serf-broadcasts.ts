@@ -182,8 +182,8 @@ export class SerfBroadcasts {
   }
 
   /**
-   * Announces our join again if a peer's state has a later claim about us, as from an earlier life. Serf takes a leave that
-   * any peer remembers for a new one, a tick later, and would list us as leaving for good. Throws `MalformedError`.
+   * Announces our join again if a peer's state has a later claim about us, as from before a restart. Serf replays a leave that
+   * any peer remembers with a time one tick later, and would list us as leaving for good. Throws `MalformedError`.
    */
   refute(state: Uint8Array): Note | undefined {
     const time = intentTimeIn(state, this.#self);

@@ -50,7 +50,7 @@ export interface AgentServerOptions {
   readonly agent: AgentId;
   readonly cluster: Uint8Array;
   readonly network: TcpNetwork;
-  /** With these, the port accepts only agents and clients that have keys, too. */
+  /** With these, the port needs TLS: agents show a certificate, clients a certificate or a token. */
   readonly credentials?: Credentials | undefined;
   readonly forBrowsers?: BrowserCertificate | undefined;
   readonly clients: ClientServices;

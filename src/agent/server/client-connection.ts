@@ -135,7 +135,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     this.#writer.reclaim();
   }
 
-  /** Called when the agent closes. */
+  /** Called when the agent closes, or the client loses a right. */
   close(reason: string): void {
     this.#connection?.close(reason);
   }

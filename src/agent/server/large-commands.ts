@@ -37,7 +37,7 @@ export class LargeCommands {
     const isCrowded = this.#isFull || (this.#line.size > 0 && owner !== this.#hasTurn);
     if (isCrowded && (command.length > modestBytesMax || this.#hasInFlight(owner))) {
       this.#line.add(owner);
-      this.#watch();
+      this.#startLossTimer();
       return false;
     }
     const key = `${entrySession(command, 0)} ${entrySequence(command, 0)}`;
@@ -70,7 +70,7 @@ export class LargeCommands {
     else if (this.#busy.delete(this) && this.#busy.size > 0) setImmediate(() => this.#offerShare());
   }
 
-  /** The shares of the others have grown. A stuck one would not notice, and its connections may have calls for other groups. */
+  /** This group is idle, so the others' shares grow. Wake them: a stuck group would not notice, and its connections serve others too. */
   #offerShare(): void {
     for (const other of this.#busy) if (!other.#isFull) other.#giveTurns();
   }
@@ -99,11 +99,11 @@ export class LargeCommands {
       resume();
     }
     this.#hasTurn = undefined;
-    if (this.#line.size > 0) this.#watch();
+    if (this.#line.size > 0) this.#startLossTimer();
   }
 
   /** A forwarded command can be lost without notice. So we stop counting if nothing is answered for a while. */
-  #watch(): void {
+  #startLossTimer(): void {
     this.#timer ??= setTimeout(() => {
       this.#inFlight.clear();
       this.#count(-this.#byteLength);

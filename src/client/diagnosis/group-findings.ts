@@ -441,7 +441,7 @@ function compareHistories(found: Findings, group: string, views: readonly AgentV
   }
 }
 
-/** The peers that this leader leaves out. */
+/** Reports the peers that this leader does not count, because they have decided other entries. */
 function findObjections(
   found: Findings,
   group: string,

@@ -94,7 +94,7 @@ function isFoundedApart(one: GroupStatus, other: GroupStatus): boolean {
   return one.mechanism !== other.mechanism || !areSameNames(one.members, other.members);
 }
 
-/** As we see ourselves, or as others say. */
+/** Whether all these agents run, by our own check or because other agents reach them. */
 function allRun(ids: readonly string[], views: readonly AgentView[]): boolean {
   const running = views.filter((view) => isRunning(view));
   return ids.every((id) => running.some((view) => view.id === id) || agentsReaching(id, views).length > 0);
@@ -113,7 +113,7 @@ function withoutQuorum(
   const isDamaged = (id: string): boolean =>
     !allRun([id], views) && views.some((view) => view.id === id && view.note !== "");
   const damaged = missing.filter((id) => anew.includes(id) || isDamaged(id));
-  // A member that never met the old agent would accept the new one. And `recover` takes one that answers for a member that is not lost.
+  // Stop empty namesakes first: a member that never met the old agent would accept one, and `recover` would not count it as lost.
   const first = anew.length === 0 ? "" : `stop ${anew.join(", ")}, then `;
   if (damaged.length <= spare)
     return allRun(missing, views)

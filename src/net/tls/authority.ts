@@ -143,7 +143,7 @@ export class Authority {
 
 async function signed(request: Request): Promise<string> {
   const { subject, issuer, endsAtMs, signer } = request;
-  // They take long to load, and few programs need them.
+  // Import these libraries late: they take long to load, and few programs need them.
   const { Integer, Utf8String } = await import("asn1js");
   const { AttributeTypeAndValue, Certificate } = await import("pkijs");
   const certificate = new Certificate();

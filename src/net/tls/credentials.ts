@@ -120,7 +120,7 @@ export class Credentials {
     return this.#held.options;
   }
 
-  /** The same for the side that dials. */
+  /** Made from `options`. Used to dial, and by the server for connections that name a host. */
   get context(): SecureContext {
     return this.#held.context;
   }
@@ -130,7 +130,7 @@ export class Credentials {
     this.#renewed.push(renewed);
   }
 
-  /** For keys that outlive the agent which used them. */
+  /** Drops the `onRenewed` callbacks. A replica keeps its keys after its agent has closed. */
   forgetListeners(): void {
     this.#renewed.length = 0;
   }
@@ -166,7 +166,7 @@ export class Credentials {
         throw notValidYet(this.path, held);
       }
       if (held.flaw !== undefined && this.#held.flaw === undefined && this.daysLeft > 0) {
-        // They still serve clients, which expired keys don't.
+        // Switch once the old keys expire: flawed keys can still serve clients, and expired ones can't.
         this.#rereadAtMs = this.endsAtMs;
         throw held.flaw;
       }

@@ -115,7 +115,7 @@ export const stateBugs = [
     pitfall: 18,
     bug: "a leader whose state differs accuses the others with it",
     file: "src/log/checkpoints.ts",
-    text: "state.isSuspect ? leading.majorityCheckpoint",
+    text: "state.mayHaveDiverged ? leading.majorityCheckpoint",
     becomes: "false ? leading.majorityCheckpoint",
     unseen: "an alarm about other bugs",
     test: "src/log/cluster/checkpoints.test.ts",
