@@ -6,6 +6,7 @@ import {
   isOfAnotherFounding,
   newClusterId,
   newClusterIdFor,
+  shortIdOf,
   startOf,
   unreachedIndexOf,
 } from "./cluster-id.ts";
@@ -49,4 +50,12 @@ test("the checksum stays the same in all versions, and leaves the id's time alon
   expect(unreachedIndexOf(cluster)).toBeGreaterThanOrEqual(before);
   expect(unreachedIndexOf(cluster)).toBeLessThanOrEqual(Date.now() * 1000);
   expect(startOf(cluster)).toBe(0);
+});
+
+test("clusters with the same founding differ in their short ids, which name their backups", () => {
+  const shortIds = new Set(Array.from({ length: 1000 }, () => shortIdOf(newClusterIdFor("the same"))));
+  // More than one random byte could give.
+  expect(shortIds.size).toBeGreaterThan(900);
+  const plain = newClusterId();
+  expect(shortIdOf(plain)).toBe(Buffer.from(plain).toString("hex").slice(-8));
 });

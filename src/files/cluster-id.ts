@@ -57,8 +57,17 @@ export function newClusterIdFor(founding: string): Uint8Array {
 
 /** Whether `newClusterIdFor` made the id for another founding. Other ids say nothing of theirs. */
 export function isOfAnotherFounding(cluster: Uint8Array, founding: string): boolean {
-  const hasChecksum = firstRulesOf(cluster) > 1 && timeIn(cluster) % replacesMark >= foundingMark;
-  return hasChecksum && !equalBytes(cluster.subarray(-foundingBytes), checksumOf(founding));
+  return hasChecksum(cluster) && !equalBytes(cluster.subarray(-foundingBytes), checksumOf(founding));
+}
+
+/** Eight digits that tell clusters apart. Not those of the checksum, which clusters with the same agent names share. */
+export function shortIdOf(cluster: Uint8Array): string {
+  const end = clusterIdBytes - (hasChecksum(cluster) ? foundingBytes : 0);
+  return toHex(cluster.subarray(end - 4, end));
+}
+
+function hasChecksum(cluster: Uint8Array): boolean {
+  return firstRulesOf(cluster) > 1 && timeIn(cluster) % replacesMark >= foundingMark;
 }
 
 /** Never change it: founders may be created by different versions. */

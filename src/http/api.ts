@@ -5,11 +5,10 @@ import * as v from "valibot";
 
 import type { AgentRuntime } from "../agent/agent.ts";
 import { badOption } from "../core/arguments.ts";
-import { toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { compactedError } from "../faces/stream.ts";
-import { clusterIdText } from "../files/cluster-id.ts";
+import { clusterIdText, shortIdOf } from "../files/cluster-id.ts";
 import { checkNoBody, parseBody, readBody } from "./body.ts";
 import {
   type CallerGroup,
@@ -257,12 +256,9 @@ function queryOf(
   return checked("The query", query, asked);
 }
 
-/**
- * The suffix of event ids: random bytes of the cluster's id. A new cluster at this address uses the same indexes for other
- * writes.
- */
+/** The suffix of event ids. A new cluster at this address uses the same indexes for other writes. */
 function markOf({ cluster }: AgentRuntime): string {
-  return toHex(cluster.subarray(-4));
+  return shortIdOf(cluster);
 }
 
 /** The name that the client acts under. A client with a certificate or token may use only that name. */

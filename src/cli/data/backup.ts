@@ -5,6 +5,7 @@ import { timeFrom } from "../../core/time-text.ts";
 import { decodeAnchor } from "../../log/fields.ts";
 import { backUp } from "../../client/back-up.ts";
 import type { BackupReport } from "../../files/backup/backup-file.ts";
+import { clusterIdFrom, shortIdOf } from "../../files/cluster-id.ts";
 import { stockMachines } from "../../platform/stock-machines.ts";
 import { backUpInto, type Source } from "./backup-series.ts";
 import type { CommandContext } from "../context.ts";
@@ -74,8 +75,7 @@ async function sourceOf(options: BackupOptions, context: CommandContext): Promis
   const { report, status } = await unlessInterrupted(context.interrupts, queryFirst(reach, group, timeoutMs));
   refuseWithPbft("backup", status?.mechanism);
   return {
-    // The end of a cluster's id is random.
-    name: `${group}-${report.cluster?.slice(-8)}`,
+    name: `${group}-${report.cluster && shortIdOf(clusterIdFrom(report.cluster))}`,
     backUpTo: async (path) =>
       withProgress(context, async (tell) => {
         tell("taking a snapshot");
