@@ -142,7 +142,7 @@ export const Agent: AgentStarter = {
     const checked = checkAgentOptions(options);
     if (isDatabaseUrl(checked.dataDir))
       return (await import("./replica-host.ts")).ReplicaHost.start({ ...checked, http: serveHttp() });
-    // Clients don't need it, and it takes longer to load than all the rest.
+    // Imported late: clients don't need the agent, and it takes longer to load than all the rest.
     const runtime = await import("../agent/agent.ts");
     return new AgentHost(await runtime.AgentRuntime.start({ ...checked, http: serveHttp() }));
   },

@@ -237,14 +237,14 @@ async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<H
   const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
   // Not shared between calls: its timer outlives the call, and may be a fake one of a user's test that never fires.
   const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
-  // A later failure does not show that no agent runs: an agent, or this process, has stalled.
-  const promptUntilMs = nodeFaceClock.nowMs() + 0.9 * Math.min(timeoutMs, limits.handshakeMsMax);
+  // We retry after a failure that comes later than this: an agent may run, and it or this process has only stalled.
+  const failFastUntilMs = nodeFaceClock.nowMs() + 0.9 * Math.min(timeoutMs, limits.handshakeMsMax);
   return attempts.attempt((attempt: Attempt<Host>) => {
     let finder: Finder | undefined;
     const failed = (error: QuorateError): void => {
       const isNone = error.code === "CANNOT_CONNECT" || error.code === "DATA_MISSING";
       // In a database, another replica may be about to take over.
-      const waits = ifNone === "wait" || finder !== undefined || nodeFaceClock.nowMs() > promptUntilMs;
+      const waits = ifNone === "wait" || finder !== undefined || nodeFaceClock.nowMs() > failFastUntilMs;
       if (!isNone || !waits) return attempt.fail(error);
       attempt.whenLate = () => withHintIfUnreachable(error, finder && noReplicaHint);
       attempt.again(undefined);

@@ -114,7 +114,7 @@ function fromQuorateError(error: QuorateError): Failure {
   const failure: Failure = {
     code: error.code,
     message: error.message,
-    // Only waits for leases and gates mention `timeoutMs`; on the command line it is `--wait`.
+    // Only the hints for a timed-out wait at a lease or gate mention `timeoutMs`. On the command line, that is `--wait`.
     hint: error.hint.replace("timeoutMs", "--wait"),
     outcome: error.outcome,
     exitCode: exitCodeOf(error),

@@ -70,7 +70,7 @@ without the lease.`,
       });
       const end = await held.settle(exitCode);
       const hint = "The command may be half done, or may have run beside another holder.";
-      // After an interrupt, we don't wait for the group to confirm the lease. So it may still have one that we count as lost.
+      // After an interrupt, we don't wait for the group to confirm the lease. We then count it as lost, but may still hold it.
       if (end !== "lost" || context.interrupts.aborted) await held.current.release();
       if (end === "lost") throw lostFailure(held.signal, hint);
       if (end === "interrupted")

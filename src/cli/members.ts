@@ -237,7 +237,10 @@ function changing<Given extends readonly unknown[]>(
   });
 }
 
-/** A change builds on the plan before it. Without its newcomers, the rest of a `replace` would happen at once, and cost a voter. */
+/**
+ * Refuses to drop all joining members of a pending change without naming the leaving ones. The rest of a `replace` would then happen at
+ * once, and the group would lose a voter.
+ */
 export function refuseHalfTakeBack(status: Status, roles: MemberRoles): void {
   const members = membersIn(status);
   const joining = members.filter(({ part }) => part === "joining");
@@ -247,7 +250,7 @@ export function refuseHalfTakeBack(status: Status, roles: MemberRoles): void {
     .filter(({ id, part }) => part === "leaving" && !Object.hasOwn(roles, id))
     .map(({ id }) => id);
   if (leaving.length === 0) return;
-  // A swap keeps only one. Unlike `promote`, it also works if that one is down.
+  // `replace` can undo only the exchange of one member for another. Unlike `promote`, it works even if the leaving member is down.
   const takeBack =
     leaving.length === 1 && joining.length === 1
       ? `To take both back: quorate members replace ${joining[0]!.id} ${leaving[0]}=HOST:PORT`

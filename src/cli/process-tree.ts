@@ -21,7 +21,7 @@ export class ProcessTree {
   /** The program, once it has started. */
   root: ChildProcess | undefined;
   readonly #isGroup: boolean;
-  /** Orphans in our process group come from the program. Not if a script left processes there before it became `quorate` by `exec`. */
+  /** Whether orphans in our process group come from the program. False if a script left processes there and then ran `exec quorate`. */
   readonly #ownsOrphans: boolean;
   /** What we found for the last signal. If that ended their parents, we can't find them by ancestry any more. */
   #found = new Map<Target, Place>();

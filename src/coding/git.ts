@@ -10,7 +10,7 @@ import { projectAt } from "../client/project.ts";
 
 /** A hook must answer, so we stop waiting for git after this time. */
 const gitMsMax = 2000;
-/** We end git only if it hangs: Git LFS would keep the part of a large file that it has got, each time. */
+/** We kill git only if it hangs: each kill would make Git LFS leave a partial copy of a large file behind. */
 const hangMs = 600_000;
 /** With so many overdue runs in a folder, we start no more there. */
 const overdueMax = 4;
@@ -87,7 +87,7 @@ async function git(cwd: string, words: readonly string[]): Promise<readonly stri
   if (overdue.has(key) || overdueHere.length >= overdueMax) return undefined;
   try {
     const run = promisify(execFile)("git", [...quiet, ...words], { cwd, env, timeout: hangMs });
-    // This wait must end first. If we stood still, Node's timeout drops git's output and still reports success.
+    // This timer must fire before that of `execFile`. After a suspension, that one drops git's output and still reports success.
     const ended = await Promise.race([run, sleep(gitMsMax, undefined, { ref: false })]);
     if (ended === undefined) {
       overdue.set(key, cwd);

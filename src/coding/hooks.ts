@@ -98,7 +98,10 @@ export class Hooks {
     }
   }
 
-  /** A new server can't tell the model what the last one held, and an idle one only at its next call. */
+  /**
+   * Whether the session's MCP server has restarted or gone idle. The hook must tell the model: a new server does not know what the last one
+   * held, and an idle one can say so only at the next tool call.
+   */
   #hasLostServer({ event, pid }: HookCall, tokens: readonly number[]): boolean {
     const key = `${event.session_id} ${pid}`;
     const last = this.#servers.get(key);

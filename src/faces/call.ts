@@ -148,15 +148,15 @@ export function asNotDone(error: unknown): unknown {
   if (!hasUnknownOutcome(error)) return error;
   const { code, message, hint, cause } = error;
   if (code === "ABORTED") return abortedError("notDone", undefined, cause);
-  const truth = hint === hints.unknown || hint === lookHint ? hints.notDone : hint;
-  return new QuorateError(code, message, { outcome: "notDone", hint: truth, cause });
+  const notDoneHint = hint === hints.unknown || hint === lookHint ? hints.notDone : hint;
+  return new QuorateError(code, message, { outcome: "notDone", hint: notDoneHint, cause });
 }
 
 export function hasUnknownOutcome(error: unknown): error is QuorateError {
   return error instanceof QuorateError && error.outcome === "unknown";
 }
 
-/** The remedy for a refusal, by its last words. The words of a refusal are part of the state's rules, so they can't grow. */
+/** Hints for rejections, by the end of their messages. The messages are replicated state, so we can't add the hints to them. */
 const remedies = new Map([
   [
     gatesAreFull,

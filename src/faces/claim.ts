@@ -84,8 +84,8 @@ export class Claim {
     return { answer, index, askedAtMs };
   }
 
-  /** The caller gets the answer at this index, though it came to a poll. So its next watch begins there. */
-  endsAt(index: number): void {
+  /** The wait ends with the answer at this index. Polls don't update `lastSeen`, so we do: the caller's next watch begins there. */
+  noteFinalAnswer(index: number): void {
     const { lastSeen, clock } = this.table.client;
     lastSeen.wrote(index, clock.nowMs());
   }

@@ -100,7 +100,7 @@ export class GroupClient {
     return this.#isClosing;
   }
 
-  /** Rejects once the client has closed. If it did so at once, a caller's retry loop would starve the closing. */
+  /** Rejects with `CLOSED`, but only once the client has closed. Otherwise a caller's retry loop would starve the closing. */
   async refuse(): Promise<never> {
     if (this.#closed === undefined)
       await new Promise<void>((resolve) => (this.#refused ??= []).push(resolve));

@@ -218,7 +218,7 @@ export class LogHandle<S> implements Log<S> {
       machine: proposalsMachine,
       bytes: encodeLearnQuestion(""),
       decode: () => {},
-      isOnlyAsked: true,
+      isPing: true,
     } as const;
     const { gateway, questions } = this.#client;
     questions.requireOpen();

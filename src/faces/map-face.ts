@@ -118,7 +118,7 @@ export interface MapFace<V> {
    * `COMPACTED` if that history is gone.
    *
    * Without `from`, the watch starts now: after everything acknowledged before this call, on any client, and before
-   * anything that this client does next. Within a second of the answer to another call it starts from the state behind
+   * anything that this client does next. Within a second of the answer to another call it starts from the state that gave
    * that answer, so no change is lost between a read, or a `cas` that failed, and the watch that follows. Later than
    * that, read again or give an index.
    */

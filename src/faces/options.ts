@@ -62,7 +62,7 @@ export interface CheckedCall extends CheckedWait {
   readonly hasDefaultTimeout?: boolean;
   /** A renewal is sent before the commands that wait in the client: a holder's own writes must not cost it its lease. */
   readonly overtakes?: true;
-  /** A wait asks again. The caller does not see that, so it must not move the start of its next watch. */
+  /** A repeated request of a waiting call. The caller never sees its answer, so that must not move the start of its next watch. */
   readonly isPoll?: boolean;
   /** Only the call ends at the timeout: the command is sent until it is applied. So ignore the error's `outcome`. */
   readonly outlivesTimeout?: true;

@@ -138,7 +138,7 @@ export class TableClient<Row extends object = object> {
     return all;
   }
 
-  /** For work on each row. Work on all rows at once would block the process, which may be the group's leader. */
+  /** Yields the rows page by page. Work on all rows at once would block the process, which may be the group's leader. */
   async *pages(read: CheckedRead, query = "list", details: Details = {}): AsyncIterable<readonly Row[]> {
     const rowsOf = (page: Page<Row>): readonly Row[] => page[`${this.rows.of}s`] as readonly Row[];
     for (let after: string | undefined; ;) {

@@ -276,7 +276,7 @@ async function findFree(folder: string): Promise<number> {
     }
     return number;
   } catch (error) {
-    throw isDenial(error) ? hidden(folder, error) : error;
+    throw isDenial(error) ? unreadableLockError(folder, error) : error;
   }
 }
 
@@ -336,7 +336,7 @@ async function link(folder: string, owner: Owner, free: number): Promise<number>
       const number = last + 1;
       if (linkOnce(temporary, ownerPath(folder, number))) {
         if (newestIn(folder) === number) {
-          // This also keeps agents off file systems that could forget their promises.
+          // This also refuses file systems that can't sync a folder: there, an agent could forget its promises.
           syncFolderStrictly(folder);
           return number;
         }
@@ -425,7 +425,7 @@ function remedyFor(folder: string, number: number, owner: Owner, presence: Prese
   return `It can't be seen from here: it runs ${where}. Stop it there. If nobody can, take the folder from it: rm -f ${files.join(" ")} && sleep 2`;
 }
 
-function hidden(folder: string, cause: unknown): QuorateError {
+function unreadableLockError(folder: string, cause: unknown): QuorateError {
   const { message, hint } = denied((cause as NodeJS.ErrnoException).path ?? folder, cause);
   return notDone("DATA_LOCKED", `Who uses ${folder} can't be seen: ${message}`, hint, cause);
 }

@@ -73,7 +73,7 @@ export class NewFolder {
     requireVacant(path);
     const place = resolve(path);
     const name = `.new-${randomBytes(4).toString("hex")}`;
-    this.draft = isPresent(place) && !isReplaced(place) ? join(place, name) : place + name;
+    this.draft = isPresent(place) && !shouldReplace(place) ? join(place, name) : place + name;
     this.#path = path;
   }
 
@@ -134,8 +134,11 @@ export class NewFolder {
   }
 }
 
-/** We can't make another user's empty folder private, so we replace it if its parent lets us. A link or mount point must stay. */
-function isReplaced(folder: string): boolean {
+/**
+ * Whether we replace this empty folder instead of filling it. We can't make another user's folder private, so we replace it if its parent
+ * lets us. A link or mount point must stay.
+ */
+function shouldReplace(folder: string): boolean {
   const user = process.geteuid?.() ?? 0;
   const [own, parent] = [statSync(folder), statSync(dirname(folder))];
   if (user === 0 || own.uid === user || isLinkToFolder(folder) || own.dev !== parent.dev) return false;

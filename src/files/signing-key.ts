@@ -23,7 +23,7 @@ export function readSigningKey(path: string): Signer {
   }
 }
 
-/** Fails if the file exists. The key gets its name once it is complete: the next attempt would take an empty file for a damaged key. */
+/** Fails if the file exists. Renames a finished draft: otherwise a crash could leave an empty file, which looks like a damaged key. */
 export function createSigningKey(path: string): void {
   const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
   const temporary = `${fileBehind(path)}.part-${randomBytes(4).toString("hex")}`;

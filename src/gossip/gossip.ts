@@ -84,7 +84,7 @@ export class Gossip implements Core<GossipProtocol> {
   #endAt: Micros = never;
   /** Since this agent began to leave, these peers have confirmed its ledger up to that sequence. */
   readonly #handedOver = new Map<AgentId, number>();
-  /** It started without members, and not all seeds have sent theirs. The first may be as new as this agent. */
+  /** This agent started without members, and not all seeds have answered. The first seed to answer may be as new as this agent. */
   #isNew: boolean;
 
   constructor(options: GossipOptions, now: Micros) {
@@ -351,7 +351,10 @@ export class Gossip implements Core<GossipProtocol> {
     }
   }
 
-  /** Raises our generation if it would keep an earlier life's value alive. After any rise, renews our writes that end with it (G13). */
+  /**
+   * Raises our generation if an earlier life had the same one, so that its `endsWithAgent` values end. After any rise, writes our own such
+   * values again with the new generation (G13).
+   */
   #settleGeneration(before: number, keys: readonly string[], now: Now): void {
     if (keys.some((key) => this.values.outlastsItsLife(key))) this.membership.raiseGeneration();
     const { generation } = this.membership.card;

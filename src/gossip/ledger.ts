@@ -15,7 +15,7 @@ export interface Entry extends Numbered {
 /** Which part of a ledger an agent has. */
 export interface Version {
   readonly writer: AgentId;
-  /** One per life of the writer. Random, so it says nothing about their order. */
+  /** Identifies one life of the writer. Unlike the generation of a `Card` it is random, so it does not order the lives. */
   readonly generation: number;
   /** The copy has all entries up to this sequence. */
   readonly through: number;

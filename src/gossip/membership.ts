@@ -229,7 +229,7 @@ export class Membership {
     return "news";
   }
 
-  /** Go's memberlist keeps the first address of a name. So if peers still name another one later, the name is taken. */
+  /** Peers that run Go's memberlist keep the first address of a name. If they go on reporting another than ours, our name is taken. */
   #checkOldAddress({ generation, address }: Card, now: Micros): void {
     if (generation !== this.card.generation || address === this.card.address) return;
     this.#otherAddressSince ??= now;

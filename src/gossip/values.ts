@@ -170,7 +170,7 @@ export class Values {
     return keys;
   }
 
-  /** Whether an earlier life wrote the value to end with a generation that this life has, too. */
+  /** Whether an earlier life wrote the value with `endsWithAgent`, under the generation that this life has now. It would not end. */
   outlastsItsLife(key: string): boolean {
     if (!this.#ending.has(key)) return false;
     const { by, during } = this.read(lastKind, key);

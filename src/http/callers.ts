@@ -110,8 +110,8 @@ export class Callers {
   }
 
   /**
-   * Skips handles in use, whose streams would end. The connection limit bounds their number. Nothing would bound those that
-   * still undo a claim, so they may go: the claim expires.
+   * Skips handles with requests in progress, whose streams would end. The connection limit bounds their number. A handle that only undoes a
+   * claim in the background may be closed, since nothing bounds those: the claim then expires.
    */
   #closeOldest(newest: CallerGroup): void {
     for (const group of this.#open.values())

@@ -22,11 +22,14 @@ async function* events(changes: AsyncIterable<MapChange<Json>>): AsyncIterable<E
   }
 }
 
-async function* of(key: string, changes: AsyncIterable<MapChange<Json>>): AsyncIterable<MapChange<Json>> {
+async function* changesOfKey(
+  key: string,
+  changes: AsyncIterable<MapChange<Json>>,
+): AsyncIterable<MapChange<Json>> {
   for await (const { more: _, ...change } of changes) if (change.key === key) yield change;
 }
 
-function changed(key: string, found: { readonly version: number } | undefined): HttpError {
+function versionConflict(key: string, found: { readonly version: number } | undefined): HttpError {
   const has = found === undefined || found.version === 0 ? "does not exist" : `has version ${found.version}`;
   return new HttpError("CONFLICT", `The key ${key} ${has}.`, "Read it, and decide anew.", found);
 }
@@ -74,7 +77,7 @@ export const mapRoutes: readonly Route[] = [
       const { map } = request.group().log.state;
       const found = await readWithNews(
         request,
-        (from) => of(key, map.watch(key, from)),
+        (from) => changesOfKey(key, map.watch(key, from)),
         async (call) => ({ entry: await map.get(key, call) }),
       );
       if (found.entry !== undefined) return { key, ...found.entry, next: found.next };
@@ -85,7 +88,9 @@ export const mapRoutes: readonly Route[] = [
     event: keyChange,
     stream: (request) => {
       const { key } = request.path;
-      return fromNow(request, (from) => events(of(key, request.group().log.state.map.watch(key, from))));
+      return fromNow(request, (from) =>
+        events(changesOfKey(key, request.group().log.state.map.watch(key, from))),
+      );
     },
   }),
   route({
@@ -102,7 +107,7 @@ export const mapRoutes: readonly Route[] = [
       if (query.version === undefined) return { key, version: await map.put(key, body, callOf(request)) };
       const { kind, ...found } = await map.cas(key, query.version, body, callOf(request));
       if (kind === "swapped") return { key, version: found.version };
-      throw changed(key, found);
+      throw versionConflict(key, found);
     },
   }),
   route({
@@ -121,7 +126,7 @@ export const mapRoutes: readonly Route[] = [
         callOf(request),
       );
       if (answer.kind === "done") return { key, deleted: query.version > 0 };
-      throw changed(key, answer.found[0]);
+      throw versionConflict(key, answer.found[0]);
     },
   }),
   route({

@@ -28,7 +28,7 @@ const waitingMax = 8;
 /** We answer this many more with an error. Node keeps each request in memory, so after that we disconnect. */
 const refusedMax = 24;
 
-interface Guest {
+interface HttpConnection {
   readonly visitor: Visitor;
   /** Oldest first, as they are answered. */
   readonly waiting: ServerResponse[];
@@ -42,7 +42,7 @@ interface Guest {
 /** Returns a function that accepts a connection. While there are no connections, the server keeps no timer. */
 export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visitor) => void {
   const callers = new Callers(agent);
-  const guests = new Map<Socket, Guest>();
+  const connections = new Map<Socket, HttpConnection>();
   const inBatch = batching(agent);
   const options = {
     maxHeaderSize: 16_384,
@@ -53,61 +53,63 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     // Node would reject a request without Host, and give no reason.
     requireHostHeader: false,
   };
-  const serve = (request: IncomingMessage, response: ServerResponse, guest: Guest): void => {
+  const serve = (request: IncomingMessage, response: ServerResponse, connection: HttpConnection): void => {
     const go = (client: ClientId | Error): void => {
       if (typeof client !== "string") return refuse(response, client);
       if (request.socket.destroyed) return;
       if (isForPage(request)) return void sendPage(request, response);
-      watch(guest, client, request.socket, agent);
-      void answer(request, response, { agent, callers, client, gone: guest.gone.signal });
+      watch(connection, client, request.socket, agent);
+      void answer(request, response, { agent, callers, client, gone: connection.gone.signal });
     };
-    const client = foreignOrigin(request, guest) ?? identify(request, guest.visitor, agent);
+    const client = foreignOrigin(request, connection) ?? identify(request, connection.visitor, agent);
     if (client instanceof Promise) void client.then(go);
     else go(client);
   };
   const server = createServer(options, (request, response) => {
-    const guest = guests.get(request.socket);
-    if (guest === undefined || guest.waiting.length >= waitingMax + refusedMax)
+    const connection = connections.get(request.socket);
+    if (connection === undefined || connection.waiting.length >= waitingMax + refusedMax)
       return void request.socket.destroy();
-    const { waiting } = guest;
+    const { waiting } = connection;
     const before = waiting.at(-1);
     const isTooMany = waiting.push(response) > waitingMax;
     response.on("close", () => {
       if (waiting.includes(response)) waiting.splice(waiting.indexOf(response), 1);
     });
-    if (before === undefined) return inBatch(() => serve(request, response, guest));
+    if (before === undefined) return inBatch(() => serve(request, response, connection));
     // Pipelined requests take effect in their order (RFC 9112, section 9.3.2).
     before.once("close", () => {
       if (!request.socket.writable) return;
       if (isTooMany) refuse(response, tooManyRequests());
-      else serve(request, response, guest);
+      else serve(request, response, connection);
     });
   });
   // Answer a client that has sent its request and closed its side, as `nc -N` does.
   Object.assign(server, { httpAllowHalfOpen: true });
-  server.on("clientError", (error, socket: Socket) => refuseUnreadable(error, socket, guests.get(socket)));
+  server.on("clientError", (error, socket: Socket) =>
+    refuseUnreadable(error, socket, connections.get(socket)),
+  );
   server.on("checkExpectation", (request, response) => server.emit("request", request, response));
   const leave = (socket: Socket): void => {
-    const guest = guests.get(socket);
-    guest?.gone.abort();
+    const connection = connections.get(socket);
+    connection?.gone.abort();
     // Node emits `close` only on the first of several pipelined responses.
-    for (const response of guest?.waiting.splice(0) ?? []) response.emit("close");
-    for (const stop of guest?.clients.values() ?? []) stop();
-    guests.delete(socket);
-    if (guests.size === 0) server.close();
+    for (const response of connection?.waiting.splice(0) ?? []) response.emit("close");
+    for (const stop of connection?.clients.values() ?? []) stop();
+    connections.delete(socket);
+    if (connections.size === 0) server.close();
   };
   return (socket, visitor) => {
     if (socket.destroyed) return;
     const crowded = tooManyFiles(socket, "client");
     if (crowded !== undefined) return turnAway(socket, problemOf(crowded));
-    if (guests.size >= limits.clientConnectionsMax) {
+    if (connections.size >= limits.clientConnectionsMax) {
       server.closeIdleConnections();
-      const open = [...guests.keys()].filter(({ destroyed }) => !destroyed);
+      const open = [...connections.keys()].filter(({ destroyed }) => !destroyed);
       if (open.length >= limits.clientConnectionsMax) return turnAway(socket, problemOf(tooManyClients()));
     }
     // Node enforces request timeouts only after `listening`.
-    if (guests.size === 0) server.emit("listening");
-    guests.set(socket, { visitor, waiting: [], gone: new AbortController(), clients: new Map() });
+    if (connections.size === 0) server.emit("listening");
+    connections.set(socket, { visitor, waiting: [], gone: new AbortController(), clients: new Map() });
     socket.once("close", () => leave(socket));
     socket.allowHalfOpen = true;
     server.emit("connection", socket);
@@ -127,12 +129,12 @@ function batching(agent: AgentRuntime): (serve: () => void) => void {
 }
 
 /** Responds to bytes that don't parse as HTTP, or that arrive too slowly. */
-function refuseUnreadable(error: Error, socket: Socket, guest: Guest | undefined): void {
+function refuseUnreadable(error: Error, socket: Socket, connection: HttpConnection | undefined): void {
   const hint = "Send HTTP/1.1, with a percent-encoded path and headers of at most 16 KiB.";
   const isLate = (error as NodeJS.ErrnoException).code === "ERR_HTTP_REQUEST_TIMEOUT";
   const problem = problemOf(new HttpError(isLate ? "TOO_SLOW" : "BAD_REQUEST", `${error.message}.`, hint));
   // The client takes this for the answer to its oldest request, which may be running.
-  const mayHaveRun = guest?.waiting[0]?.req.complete === true;
+  const mayHaveRun = connection?.waiting[0]?.req.complete === true;
   turnAway(socket, mayHaveRun ? { ...problem, outcome: "unknown" } : problem);
 }
 
@@ -189,7 +191,7 @@ const useHttps =
 
 /** Closes the connection once this client loses a right. */
 function watch(
-  { clients, waiting }: Guest,
+  { clients, waiting }: HttpConnection,
   client: ClientId,
   socket: Socket,
   { clientGuard }: AgentRuntime,
@@ -210,18 +212,21 @@ function watch(
  * Rejects cross-origin requests from a browser on this machine. `Origin` reveals the foreign page, and `Host` reveals a foreign
  * name that resolves to this machine (DNS rebinding).
  */
-function foreignOrigin({ headers, socket }: IncomingMessage, guest: Guest): QuorateError | undefined {
+function foreignOrigin(
+  { headers, socket }: IncomingMessage,
+  connection: HttpConnection,
+): QuorateError | undefined {
   const { host = "localhost", origin } = headers;
-  if (host === guest.host && origin === undefined) return undefined;
+  if (host === connection.host && origin === undefined) return undefined;
   const name = host
     .toLowerCase()
     .replace(/:\d+$/, "")
     .replace(/^\[(.*)\]$/, "$1");
   // An agent with keys refuses plain HTTP for every host, and that is the reason to give.
-  const hasKeys = isSecure(socket) || guest.visitor.objection !== undefined;
+  const hasKeys = isSecure(socket) || connection.visitor.objection !== undefined;
   const isExpected = hasKeys || socket.remoteAddress === undefined || isLoopback(name);
   const isSame = origin === undefined || (URL.canParse(origin) && new URL(origin).host === host);
-  if (isExpected) guest.host = host;
+  if (isExpected) connection.host = host;
   if (isExpected && isSame) return undefined;
   if (isSame)
     return notDone(

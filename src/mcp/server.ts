@@ -112,7 +112,7 @@ export class ToolRunner {
     if (this.#isIdle()) await this.close();
   }
 
-  /** Also waits for earlier calls of it: the process may exit next. */
+  /** Also waits for earlier calls of `close`: the process may exit next. */
   async close(): Promise<void> {
     await (this.#closed = Promise.allSettled([this.#closed, this.#closeSession()]).then(() => {}));
   }

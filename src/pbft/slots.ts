@@ -26,7 +26,7 @@ export class Slot {
   /** Also those of earlier views: another member may be prepared for one, and a later view then needs it (B15). */
   readonly #everAccepted: AcceptedBatch[] = [];
   prepared: Prepared | undefined;
-  /** Never replaced: a second decision for the same number would violate B1. */
+  /** Its batch never changes (B1). A peer's proof of the same batch may replace it. */
   decision: Decision | undefined;
   readonly votes: Readonly<Record<"prepare" | "commit", Votes>>;
   /** The first record about this number; undefined if there is none. */

@@ -135,7 +135,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   isReleasing = false;
   /** Sequence number of the newest base that is both proven and durable. */
   durableBase = 0 as Sequence;
-  /** Own checkpoints after the stable one, and the last one reached. */
+  /** Own checkpoints from the stable one on, and older ones until the state machine is past them. */
   readonly checkpoints: Map<Sequence, OwnCheckpoint> = new Map();
   /** Votes on the states at checkpoints within the window, and on the hashes of snapshots from the base on. */
   readonly stateVotes: Readonly<Record<StateVote["kind"], Map<Sequence, Votes>>> = {
@@ -148,7 +148,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   targetCheckpoint: CheckpointProof | undefined;
   readonly requests: Requests;
   nextNumber = 1;
-  /** The size of own requests, unless a single command is larger. It follows how fast the last ones were executed. */
+  /** The size limit of our own requests, unless a single command is larger. It follows how fast the last ones were executed. */
   requestBytesMax: number = paceBytesMin;
   /** The last request number that may be used. */
   numbersDurable = 0;
@@ -191,7 +191,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   complains = false;
   /** Since this member started or lost its link to the primary, it has neither heard that one's status nor tested it (B31). */
   doubtsPrimary = true;
-  /** Or when this member started. */
+  /** When a link to a peer last broke or came up, or when this member started. */
   linkChangedAt = 0 as Micros;
   statusDue: Micros = never;
   statusPause: Micros;

@@ -223,7 +223,7 @@ function start(table: Table, fields: Fields, context: TableContext, attempt: Att
   const objection = objectionTo(attempt, kept, fields);
   if (objection !== undefined) return objection;
   const approvals = kept ?? firstRequest(fields, context, attempt);
-  // Or `forget` would let a waiting caller run unapproved, even after a refusal.
+  // The request that this caller waited for is gone. Without this check, `forget` would let it run unapproved, even after a refusal.
   if (approvals === undefined && context.version >= 2 && fields.value("waited") === true)
     return { kind: "forgotten" } satisfies EnterAnswer;
   const asked = { hash, by: context.proposer, since: context.time, ...(approvals && { approvals }) };
@@ -292,7 +292,7 @@ function startCertified(
   const { verdict, certified } = certify(table, context, { args, says, policy }, nameOf(context), index);
   const { from, needed, because } = verdict;
   if (needed > 0)
-    return newAnswer(fields, { kind: "uncertified", from, needed, because }, `a rule ${because}`);
+    return unlessOldClient(fields, { kind: "uncertified", from, needed, because }, `a rule ${because}`);
   const token = context.nextToken();
   const phase = { kind: "running", claim, token, until: context.now + ttlMs } as const;
   const approvals = onlyRefusals(before, args, personOf(context));
@@ -309,16 +309,16 @@ function startCertified(
 }
 
 function refusedAnswer(fields: Fields, { by, reason }: ApproverRefusal): Json {
-  return newAnswer(fields, { kind: "refused", by, reason }, `${by} has refused it: ${reason}`);
+  return unlessOldClient(fields, { kind: "refused", by, reason }, `${by} has refused it: ${reason}`);
 }
 
 function showArguments(fields: Fields): Json {
   const why = "a rule wants to see its arguments, and this client does not send them: upgrade it";
-  return newAnswer(fields, { kind: "showArguments" }, why);
+  return unlessOldClient(fields, { kind: "showArguments" }, why);
 }
 
 /** Rejects clients of earlier releases instead, since they might mistake an unknown answer for success. */
-function newAnswer(fields: Fields, answer: EnterAnswer, rejection: string): Json {
+function unlessOldClient(fields: Fields, answer: EnterAnswer, rejection: string): Json {
   if (fields.value("knowsRules") === true) return answer;
   throw new MalformedError(rejection);
 }

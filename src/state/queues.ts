@@ -210,7 +210,7 @@ function readAfter(table: Table, name: string, fields: Fields, { index }: TableC
   });
 }
 
-/** Claims the first ready task. If there is none, the worker is notified within `waitMs` when it should ask again. */
+/** Claims the first ready task. If there is none, the worker waits for up to `waitMs`, and is notified if it should ask again. */
 function claim(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const worker = readWorker(fields, context);

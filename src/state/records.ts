@@ -351,8 +351,8 @@ function* snapshotPieces(
 /**
  * Reads the records of a snapshot. Throws `MalformedError`.
  *
- * One array for the whole snapshot makes a start with a million keys 24 % cheaper, because many arrays cause full garbage collections.
- * But a single record would keep all of it alive. Arrays of 4 MiB gain 8 %, and a reused array for reading 4 %.
+ * Records stay in the pieces that they came in. One array for the whole snapshot would make a start with a million keys 24 % cheaper
+ * (fewer full garbage collections), but one record would keep all of it alive. Arrays of 4 MiB would gain 8 %, a reused read buffer 4 %.
  */
 export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): Steps<Records> {
   const reader = new PieceReader(pieces);

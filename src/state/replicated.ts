@@ -1,7 +1,7 @@
 /**
  * Applies a group's decided entries to its sessions, request ids and named machines. All agents that applied the same
- * entries have the same state. Invalid entries get an answer, too. Only rules or kinds that this program lacks make it
- * throw (`DATA_VERSION`). SPEC.md has the invariants.
+ * entries have the same state. Invalid entries get an answer, too. It throws (`DATA_VERSION`) only for rules or kinds
+ * that this program lacks, and for a migration that fails. SPEC.md has the invariants.
  */
 import { unlessMalformed } from "../core/errors.ts";
 import {
@@ -414,7 +414,7 @@ export class ReplicatedState {
     return answer;
   }
 
-  /** It may be a copy of a denied command, so it counts as denied unless its client's role allows it (S36). */
+  /** Skips a command that never reached the role check. It may copy a denied one, so we deny it unless its role allows it (S36). */
   #skipUnjudged(bytes: Uint8Array, offset: number, answer: Uint8Array): Uint8Array {
     const index = entryIndex(bytes, offset);
     if (this.access.hasGrants && !this.#isAllowed(bytes, offset))

@@ -10,7 +10,7 @@ import { rest } from "./layouts.ts";
 import type { LearnedBytes } from "./proposals.ts";
 import { answerOverheadBytes } from "./sessions.ts";
 
-/** The last words of a refusal. */
+/** The end of the message that rejects another command under a used request id. */
 export const idIsTaken = "was used before, for another command.";
 
 export interface RequestRecord {

@@ -184,7 +184,10 @@ class UndoRecorder implements ProxyHandler<object> {
     return true;
   }
 
-  /** So would a loop of `s.list = s.list.slice(1)`. We still log each new or deleted key, because that decides their order. */
+  /**
+   * A loop of `s.list = s.list.slice(1)` would take quadratic memory if we logged every old value. We still log each new or deleted
+   * key, because that decides the order of the keys.
+   */
   #replacesAgain(target: object, key: string): boolean {
     if (Array.isArray(target) || !Object.hasOwn(target, key)) return false;
     return typeof (target as Container)[key] === "object" && !this.#isFirstWrite(target, key);

@@ -177,7 +177,7 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
   process.once("SIGTERM", () => ending.abort());
   const untilAsked = async () => {
     // Our own parent decides when to stop: the terminal's Ctrl-C reaches both, and the parent stops its agents in order.
-    if ((await parent.lastWord) === "stop") return;
+    if ((await parent.finalRequest) === "stop") return;
     await untilInterrupted(context.interrupts);
   };
   await Promise.race([untilInterrupted(ending.signal), untilAsked()]);
@@ -273,14 +273,14 @@ class Parent {
   /** Whether it is an `AgentProcess`. Others open a channel, too: pm2 does, and stops us with SIGINT. */
   readonly isOurs: boolean = process.connected === true && process.env[parentVariable] !== undefined;
   /** `stop` also if its channel closes, or at an interrupt if it is not ours. */
-  readonly lastWord: Promise<"stop" | "letGo">;
+  readonly finalRequest: Promise<"stop" | "letGo">;
   /** Resolves if its channel closes before it has let us go. */
   readonly lost: Promise<void>;
   #hasLetGo = false;
 
   constructor(interrupts: AbortSignal) {
     this.lost = new Promise((resolve) => process.once("disconnect", () => this.#hasLetGo || resolve()));
-    this.lastWord = new Promise((resolve) => {
+    this.finalRequest = new Promise((resolve) => {
       if (!this.isOurs) void untilInterrupted(interrupts).then(() => resolve("stop"));
       void this.lost.then(() => resolve("stop"));
       process.on("message", (message: unknown) => {

@@ -203,7 +203,7 @@ WantedBy=multi-user.target
 }
 
 /** launchd skips the restart only after exit code 0, so this wrapper turns exit code 1 into 0. It forwards SIGTERM. */
-const untilHopeless = `trap 'kill $!' TERM
+const launchdWrapper = `trap 'kill $!' TERM
 "$@" &
 wait $!; code=$?
 while kill -0 $! 2>/dev/null; do wait $!; code=$?; done
@@ -212,7 +212,7 @@ while kill -0 $! 2>/dev/null; do wait $!; code=$?; done
 export function launchdPlist({ id, dataFolder, command, user }: Service): string {
   const word = (text: string): string =>
     `<string>${text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;")}</string>`;
-  const words = ["/bin/sh", "-c", untilHopeless, "quorate", ...command];
+  const words = ["/bin/sh", "-c", launchdWrapper, "quorate", ...command];
   return `<?xml version="1.0" encoding="UTF-8"?>
 <!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
 <plist version="1.0">

@@ -158,7 +158,7 @@ export class AgentProcess {
       process.execPath,
       [...agentNodeFlags, ...process.execArgv, program, ...command, "--data", this.dataFolder],
       {
-        stdio: ["ignore", log, log, "ipc", ...(detached ? covering(log) : [])],
+        stdio: ["ignore", log, log, "ipc", ...(detached ? stdioOverInherited(log) : [])],
         env: { ...process.env, [parentVariable]: "1" },
         windowsHide: true,
         detached,
@@ -325,7 +325,7 @@ export class AgentProcess {
  * Entries of `stdio` from descriptor 4 on. Node passes on the high descriptors that it has inherited, like the 200 of `flock 200`, and
  * an agent in the background would hold that lock or pipe for good. `stdio` can't close them, so we put `log` in their place.
  */
-function covering(log: number): readonly (number | "ignore")[] {
+function stdioOverInherited(log: number): readonly (number | "ignore")[] {
   const inherited = (existsSync(descriptors) ? readdirSync(descriptors) : []).map(Number).filter(isPassedOn);
   const length = Math.max(3, ...inherited) - 3;
   return Array.from({ length }, (_, at) => (inherited.includes(at + 4) ? log : "ignore"));

@@ -292,7 +292,7 @@ function* unmetOptions(
     wanted === undefined || has.includes(wanted);
   const isSame =
     isAsked(choice.mechanism, mechanism) &&
-    // These differ for exactly half of the agents: see `foundersOf`.
+    // Accept the size in the file, too: `foundersOf` rounds a replication quorum of exactly half up.
     isAsked(choice.replicationQuorum, replicationQuorum, file.replicationQuorum) &&
     isAsked(choice.electionQuorum, electionQuorum);
   if (isSame) return;

@@ -64,7 +64,7 @@ export async function backUpInto(
       complaint = "";
     } catch (error) {
       const failure = failureFrom(error);
-      // We retry even after `DENIED`, which a database also says during a change of its passwords.
+      // Once the series has begun, we retry after any error: a database also says `DENIED` while its passwords change.
       if (everyMs === undefined || (!hasBegun && !transientCodes.has(failure.code))) throw error;
       if (!interrupts.aborted && failure.message !== complaint)
         showFailure({ ...failure, hint: `${failure.hint} It is tried again.` }, printers.err, context.json);

@@ -25,7 +25,7 @@ import { dayMs } from "../../core/time-text.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
 const aheadMsMax = 500;
-/** Statuses are asked for after the wall clock, which takes seconds with thousands of groups. */
+/** Generous: we read an agent's wall clock first and then its statuses, which takes seconds with thousands of groups. */
 const loggedAheadMsMax = 60_000;
 
 /** `start`: the command that starts the agents of this machine. */

@@ -115,7 +115,7 @@ async function lossFindings(folder: AgentFolder, timeoutMs: number): Promise<rea
   const { id, address, dataFolder, lost, isElsewhere } = folder;
   const found = new Findings(id);
   if (isElsewhere !== true) {
-    // If other folders know its address, `quorate` made it.
+    // It may be a folder of `Agent.init`, unless the cluster.json of another folder has its address.
     const mayBeEmbedded = address === "" && !existsSync(clusterFileIn(dataFolder));
     const view = mayBeEmbedded ? await queryAgent(placeOf(folder), timeoutMs) : undefined;
     if (view !== undefined && isRunning(view)) return embeddedFindings({ ...folder, id: view.id });

@@ -139,7 +139,7 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
   return credentials;
 }
 
-/** For the file that `--keys` names. Without a data folder, only this one shows that the authority ends. */
+/** Checks the file that `--keys` names. Without a data folder here, only that file shows when the authority expires. */
 export function givenKeysFindings(credentials: Credentials): readonly Finding[] {
   const found = new Findings(credentials.path);
   checkValidity(found, credentials, "Create new ones with `quorate keys`, and replace this file.");

@@ -70,8 +70,8 @@ export function queueWorkCommand(context: CommandContext): Command {
         if (exitCode === brokenPipeExitCode && !context.json) out.line("");
         if (task.signal.aborted && (exitCode === exitCodes.ok || !context.interrupts.aborted))
           err.line(`task ${id} expired while its command ran: another worker may do it again`);
-        // After an interrupt, `work` or closing the connection hands the task back, which uses up no attempt. But closing skips a
-        // task that a sleep has ended, and acknowledging it would use up one.
+        // After an interrupt, `work` or closing the connection hands the task back, which uses up no attempt. A task that expired while the
+        // machine slept is an exception: closing skips it, and `acknowledge` would give it back as a failed attempt.
         if (task.signal.aborted && context.interrupts.aborted) await (task as HeldTask<Json>).handBack();
         return exitCode;
       };

@@ -33,12 +33,12 @@ export function planText(plan: RunPlan, scenario: Scenario | undefined, hash: st
 }
 
 /** How the user starts the simulator. Only the repository has the script, which builds first. */
-export const simCommand: string =
+export const simInvocation: string =
   process.env["npm_lifecycle_event"] === "sim" ? "npm run sim --" : "npx quorate sim";
 
 /** The command that replays a plan's file. */
 export function replayOf(path: string): string {
-  return `${simCommand} --replay ${shellQuoted(path)}`;
+  return `${simInvocation} --replay ${shellQuoted(path)}`;
 }
 
 export function readPlan(

@@ -22,7 +22,7 @@ import {
 import { usageFailure } from "../failure.ts";
 import { count, counted } from "../../platform/numbers.ts";
 import { isLie, type SimOptions, type WorldOptions } from "./sim-options.ts";
-import { readPlan, replayOf, simCommand } from "./plan-file.ts";
+import { readPlan, replayOf, simInvocation } from "./plan-file.ts";
 import type { SeedResult } from "./reports.ts";
 import { scenarioNamed } from "./scenario-files.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -88,7 +88,7 @@ function clusterRunner(
     runSeed: (seed, interrupts) => runPlan({ options: drawOptions(seed, choices) }, extras, interrupts),
     aboutLines: (result) => linesOf(result, scenario),
     countLines,
-    replay: (seed) => replayCommand(seed, choices, simCommand),
+    replay: (seed) => replayCommand(seed, choices, simInvocation),
   };
 }
 
@@ -155,7 +155,7 @@ function fleetRunner({ agents }: WorldOptions, trace: TraceSink | undefined): Se
 function replayWith(flags: Readonly<Record<string, string | number | undefined>>): (seed: number) => string {
   const given = Object.entries(flags).filter(([, value]) => value !== undefined);
   const rest = given.map(([name, value]) => ` --${name} ${value}`).join("");
-  return (seed) => `${simCommand} --seed ${seed}${rest}`;
+  return (seed) => `${simInvocation} --seed ${seed}${rest}`;
 }
 
 /** The part of the options that a seed does not decide. */

@@ -83,7 +83,7 @@ export async function enter(
     for (;;) {
       const { answer, index, askedAtMs } = await askInTurns(claim, gateTopic(name), askOn, dueMsOf, isForOne);
       if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return")) {
-        claim.endsAt(index);
+        claim.noteFinalAnswer(index);
         return { answer, askedAtMs };
       }
       const timeoutMs = Math.min(answer.kind === "asking" ? checkIntervalMs : clockTickMs, claim.leftMs);

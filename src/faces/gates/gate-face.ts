@@ -150,7 +150,7 @@ export interface GateFace {
   list(call?: ReadCall): Promise<readonly GateState[]>;
   /**
    * Approves the action for exactly these arguments, under this client's name. Resolves to false if this client is not
-   * asked for approval.
+   * asked for approval. Rejects with `BAD_OPTION` if the gate waits for approval of other arguments, or of another run.
    */
   approve<A extends Plain<A>>(name: string, args: A, call?: ApproveOptions): Promise<boolean>;
   /**

@@ -14,7 +14,7 @@ export class NothingDone extends Error {
   override readonly name = "NothingDone";
 }
 
-/** The errors whose report the group has not confirmed. It may not have arrived, or a person has settled the run before. */
+/** The `NothingDone` errors whose `withdraw` the group did not confirm: it may be lost, or a client had resolved the run. */
 export const unconfirmed: WeakSet<Error> = new WeakSet();
 
 interface Ran<R> {

@@ -156,7 +156,7 @@ async function take(
       const { answer, index, askedAtMs } = await claim.ask<AreaAnswer>("acquire", wanted);
       switch (answer.kind) {
         case "held": {
-          claim.endsAt(index);
+          claim.noteFinalAnswer(index);
           const lease = new HeldLease(claim, 1, { token: answer.token, place: 0, index, askedAtMs });
           // If the answer took so long that the areas may be free again, ask again.
           if (!lease.isOver) return { kind: "held", lease: Object.assign(lease, { areas }) };

@@ -35,8 +35,8 @@ import { LeaseLine } from "./lease-line.ts";
  */
 export interface LeaseOptions extends Omit<Call, "requestId"> {
   /**
-   * The lease expires this long after its last renewal, in milliseconds. It is renewed automatically. Default
-   * 10,000.
+   * The lease expires this long after its last renewal, in milliseconds. It is renewed automatically. After a wait in
+   * line, the first period may be longer. Default 10,000.
    */
   readonly ttlMs?: number | undefined;
   /**
@@ -209,7 +209,7 @@ class Acquisition {
     switch (answer.kind) {
       case "held": {
         const { token, place } = answer;
-        claim.endsAt(index);
+        claim.noteFinalAnswer(index);
         const lease = new HeldLease(claim, places, { token, place, index, askedAtMs });
         return lease.isOver ? undefined : { kind: "held", lease };
       }

@@ -18,7 +18,8 @@ export interface WorkOptions {
   readonly concurrency?: number | undefined;
   /**
    * Stops the workers: they start no further task and wait for those that have begun. Pass the signal to `run` too if
-   * tasks should end early. A task that throws after the abort is given back, and does not count as a failed attempt.
+   * tasks should end early. A task that throws after the abort is given back. That is no failed attempt, unless the
+   * task was given back this way `limits.taskReturnsMax` times before.
    */
   readonly signal?: AbortSignal | undefined;
   /**

@@ -25,7 +25,7 @@ export interface Question<T> {
   /** Throws `MalformedError`. */
   decode(reply: Uint8Array): T;
   /** Set for a ping, whose reply is ignored. It does not update `lastSeen`. */
-  readonly isOnlyAsked?: true;
+  readonly isPing?: true;
 }
 
 export class QuestionSender extends Attempts {
@@ -63,7 +63,7 @@ export class QuestionSender extends Attempts {
     if (result.kind === "refused") return attempt.again(result.refusal);
     try {
       const answer = decodeAnswer(result.bytes);
-      if (question.isOnlyAsked !== true) this.#lastSeen.read(answer.index, this.clock.nowMs());
+      if (question.isPing !== true) this.#lastSeen.read(answer.index, this.clock.nowMs());
       if (answer.kind === "answered") attempt.succeed(question.decode(answer.bytes));
       else if (answer.kind === "rejected") attempt.fail(rejectedError(answer.message));
       else if (answer.kind === "unknownMachine") attempt.fail(unknownMachineError(question.machine));

@@ -95,7 +95,7 @@ export class SessionClient implements CommandOwner {
   #burst: Burst | undefined;
   #partSize = batchPartMin;
   /** How many commands of this tick were sent before the flush. */
-  #leftEarly = 0;
+  #sentEarlyCount = 0;
   #heardMs = 0;
   /** How many calls of `hold` have not been released. */
   #holds = 0;
@@ -406,7 +406,7 @@ export class SessionClient implements CommandOwner {
     this.#queue.push(pending);
     this.#flushSoon();
     const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
-    if (isPart && this.#session !== 0) this.#leftEarly += this.#send();
+    if (isPart && this.#session !== 0) this.#sentEarlyCount += this.#send();
   }
 
   #newWindow(): SessionWindow<PendingCommand> {
@@ -437,8 +437,8 @@ export class SessionClient implements CommandOwner {
     // The burst ends now, not with our last call: other handles may have used the rest of this tick.
     if (this.#burst !== undefined) this.#burst.endMs = this.#clock.nowMs();
     this.#burst = undefined;
-    this.#partSize = Math.max(batchPartMin, Math.ceil((this.#leftEarly + this.#queue.count) / 4));
-    this.#leftEarly = 0;
+    this.#partSize = Math.max(batchPartMin, Math.ceil((this.#sentEarlyCount + this.#queue.count) / 4));
+    this.#sentEarlyCount = 0;
     if (this.#closed !== undefined || this.#queue.count === 0) return;
     if (this.#session === 0 && this.#nonce === 0) this.#takeOver();
     if (this.#session !== 0) this.#send();

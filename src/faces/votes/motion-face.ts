@@ -92,7 +92,7 @@ export interface MotionState {
 
 /** Motions by name, made by `motions()`. */
 export interface MotionFace {
-  /** Opens a vote. A repeat changes nothing, and answers `argumentsDiffer` if more than `closesInMs` differs. */
+  /** Opens a vote. A repeat changes nothing, and answers `argumentsDiffer` if anything but `closesInMs` differs. */
   open(name: string, motion: ChoiceMotion | NumberMotion, call?: Call): Promise<OpenAnswer>;
   /** Votes under this client's name. The last ballot before the close counts. A signed ballot ignores `requestId`: a repeat is a new ballot. */
   cast(
@@ -102,9 +102,9 @@ export interface MotionFace {
   ): Promise<CastAnswer>;
   /** Waits until the motion closes: at its deadline, or once no missing ballot can change the outcome. Rejects if it is forgotten first. */
   outcome(name: string, call?: Call): Promise<Outcome>;
-  /** Closes a motion early. Resolves to false if it is closed already. */
+  /** Closes a motion early. Resolves to false if it is closed already, or does not exist. */
   close(name: string, call?: Call): Promise<boolean>;
-  /** Deletes a closed motion, so that its name is free. Resolves to false if it is open. */
+  /** Deletes a closed motion, so that its name is free. Resolves to false if it is open, or does not exist. */
   forget(name: string, call?: Call): Promise<boolean>;
   /** A certificate of a closed motion with signed ballots, for `verifyCertificate`. */
   record(name: string, call?: ReadCall): Promise<Uint8Array>;
@@ -254,7 +254,7 @@ async function awaitOutcome(
     },
   );
   if (answer?.outcome === undefined) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
-  claim.endsAt(index);
+  claim.noteFinalAnswer(index);
   return answer.outcome;
 }
 

@@ -44,7 +44,7 @@ export interface PanelOptions {
   readonly rule?: Rule | undefined;
   /** How much weight must choose, or say that it abstains. Voters that fail don't count. Default: more than half. */
   readonly quorum?: number | undefined;
-  /** Default 60,000. A stall of this process, as in `execSync`, counts as 500 at most. */
+  /** Time for each voter to answer, in milliseconds. Default 60,000. A stall of this process, as in `execSync`, uses at most 500 ms. */
   readonly voterTimeoutMs?: number | undefined;
   /** Asked if the panel comes to no outcome, for example `askPerson`. Its choice then counts alone. There is no time-out. */
   readonly otherwise?: Voter | undefined;
