@@ -420,7 +420,7 @@ export const diskBugs = [
     pitfall: 26,
     bug: "that a group begins anew is not written down with its first record",
     file: "src/journal/journal.ts",
-    text: "(begins || this.#directoryWanted) && active",
+    text: "(restartsGroup || this.#directoryWanted) && active",
     becomes: "this.#directoryWanted && active",
     test: "src/journal/recycling.test.ts",
     title: "J28: does not bring back an old record of a restarted group that shares a run with its new one",
