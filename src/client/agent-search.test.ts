@@ -6,6 +6,7 @@ import { freePort, pause, until } from "../../test/support/runtime.ts";
 import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import { membersOf } from "../core/members.ts";
 import { Connection } from "../net/connection.ts";
 import { deniedError } from "../net/gateway.ts";
 import { speedUpTimers } from "../net/test-timers.ts";
@@ -79,6 +80,19 @@ async function overdue(...others: string[]) {
   link.overdueChanged(true);
   return { groups, pool, gateway, log, link };
 }
+
+test("after a loss, it tries the members before the agents that were replaced", async () => {
+  const { agents, groups } = await fakeCluster(2);
+  leads(groups, 0);
+  for (const group of groups) group.change(membersOf(agents.map(({ id }) => id)));
+  const replaced = await silentServer();
+  agents[0]!.agents = [{ id: agentId("old"), address: replaced.address }, ...agents[0]!.agents];
+  const { gateway } = client({ agents: [agents[0]!.address] });
+  await until(() => gateway.agent === "agent_1", "it is there");
+  await agents[0]!.close();
+  await until(() => gateway.agent === "agent_2", "it has moved");
+  expect(replaced.dials).toBe(0);
+});
 
 test("an agent that refuses the client's keys does not hide that the others are only down", async () => {
   const { agents, groups } = await fakeCluster(2);

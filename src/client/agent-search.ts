@@ -140,7 +140,7 @@ export class AgentSearch {
 
   /** Addresses that may be better than the agent in use. Undefined if there is no reason to search. */
   #betterTargets(): readonly string[] | undefined {
-    const targets = this.#pool.targets(this.#cluster.own);
+    const targets = this.#targets();
     const current = this.#current;
     const first = this.#cluster.own === undefined ? this.#pool.found : undefined;
     if (current === undefined) return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
@@ -150,6 +150,15 @@ export class AgentSearch {
     if (this.#electionEndMs !== undefined) return this.#electionEndMs > performance.now() ? [] : others;
     const target = this.#leaderTarget;
     return target === undefined || target === current.target ? undefined : [target];
+  }
+
+  /** Members first: each removed agent whose machine is off costs a timeout. We keep those, because our report may be outdated. */
+  #targets(): readonly string[] {
+    const targets = this.#pool.targets(this.#cluster.own);
+    const status = this.#lastReport?.status;
+    if (status === undefined || this.#pool.pin) return targets;
+    const outsiders = this.#pool.outsiders(status, this.#cluster.own);
+    return targets.toSorted((a, b) => Number(outsiders.has(a)) - Number(outsiders.has(b)));
   }
 
   /** The address of the leader, if the agent in use follows one. */

@@ -7,6 +7,7 @@ import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } 
 import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { foreignAgent } from "../net/dial.ts";
+import { type GroupStatus, takesPart } from "../net/gateway.ts";
 import { anyCluster, clusterIdText, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
@@ -182,6 +183,14 @@ export class ClientPool {
     if (this.pin) return agents;
     this.#others = others?.() ?? [];
     return [...new Set([...agents, ...this.#addressesOf(cluster).values(), ...this.#others])];
+  }
+
+  /** The addresses of known agents that are no members in this status, like those that were replaced. */
+  outsiders(status: GroupStatus, cluster: Uint8Array = this.#cluster): ReadonlySet<string> {
+    const known = [...this.#addressesOf(cluster)];
+    const addresses = new Set(known.map(([, address]) => address));
+    for (const [self, address] of known) if (takesPart({ ...status, self })) addresses.delete(address);
+    return addresses;
   }
 
   /** That cluster has replaced ours. We keep the old addresses: some groups may still be served there. */
