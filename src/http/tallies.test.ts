@@ -35,3 +35,15 @@ test("finished gates are not read, so they can't delay the count of those in dou
   }).count();
   expect(asked).toEqual(["unfinished"]);
 });
+
+test("the ballots of closed motions are not counted", async () => {
+  const asked: Json[] = [];
+  await new Tallies({
+    kinds: new Map([["motions", "motions"]]),
+    query: (question, _at, done) => {
+      asked.push(callCodec.decode(decodeQuestion(question).question).argument as Json);
+      done({ kind: "reply", bytes: encodeAnswer("answered", 1, encodeWith(resultCodec, { motions: [] })) });
+    },
+  }).count();
+  expect(asked).toEqual([{ open: true }]);
+});

@@ -60,7 +60,11 @@ class Tally<Row> {
   /** The counts of the last complete pass. During the first pass, the counts so far. */
   async count(hub: TallySource): Promise<readonly Count[]> {
     for (let pages = 0; pages < pagesMax; pages++) {
-      const argument = this.#after === undefined ? {} : { after: this.#after };
+      // Counting the ballots of 4,000 closed motions would hold up writes for 200 ms.
+      const argument = {
+        ...(this.#table === "motions" && { open: true }),
+        ...(this.#after !== undefined && { after: this.#after }),
+      };
       // Finished gates count for nothing, and a million of them would delay an alert by hours.
       const query = this.#table === "gates" ? "unfinished" : "list";
       const page = await askTable<Page<Row>>(hub, this.#machine, query, argument);
