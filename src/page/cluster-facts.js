@@ -90,7 +90,7 @@ export function score(film, time) {
         ${told !== undefined && told.time <= time ? `answered after ${waited}` : `waits for ${waited}`}
       </li>`;
     });
-  const micros = film.twoMindsMicros(time);
+  const micros = film.disagreementMicros(time);
   return html`<ul>
     ${asked}
     <li class=${micros > 0 ? "bad" : ""}>

@@ -66,8 +66,8 @@ function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
 
 /**
  * Votes and statements are rows of a log. One write opens a vote; for a certificate, one write fixes the time and a read fetches it. We
- * assume the worst case for each figure. For messages, answers arrive separately. For latency, they arrive at once and take two
- * writes: the first is synced alone, the others together.
+ * assume the worst case for each figure. To count messages, we let each answer arrive alone. For latency, all arrive at once and
+ * take two writes: the first answer is synced alone, the others together.
  */
 function workOf(answers: number, proof: boolean): LogOperations {
   const writes = { writes: answers + 1, writesInTurn: Math.min(answers, 2) + 1 };

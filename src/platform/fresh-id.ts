@@ -5,7 +5,7 @@ import { performance } from "node:perf_hooks";
 
 /**
  * 80 random bits as hexadecimal digits. A snapshot holds the state of Node's generators, so its copies draw the same numbers. We
- * add the kernel's, and the time in case the kernel was copied, too. Costs a few system calls.
+ * also hash a random UUID from the kernel, and the time in case the kernel was copied too. Costs a few system calls.
  */
 export function freshId(): string {
   const hash = createHash("sha256").update(randomBytes(16)).update(`${performance.now()} ${Date.now()}`);

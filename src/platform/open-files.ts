@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 
 import { notDone, type QuorateError } from "../core/errors.ts";
 
-/** Descriptors that no connection keeps, or an eighth of a small limit. Clients leave twice as many, so that peers still get in. */
+/** Descriptors that we keep free for files, but at most an eighth of the limit. We refuse clients at twice that, so peers still get in. */
 const reserved = 64;
 /** The limit may be raised while we run. */
 const limitKnownMs = 1000;

@@ -57,7 +57,7 @@ export class LoopScheduler implements Scheduler {
     if (!this.#isRunning && this.#immediate === undefined) this.#arm();
   }
 
-  /** The released name of `afterBatch`. */
+  /** The earlier name of `afterBatch`, kept for compatibility. */
   afterwards(task: () => void): void {
     this.afterBatch(task);
   }

@@ -181,7 +181,7 @@ export class JournalChecker {
     const kept = this.of(group);
     kept.neededFrom = kept.next;
     this.#call(() => this.journal.restart(group));
-    // An agent starts the group from this.
+    // After `restart`, an agent starts the group from what `recover` returns.
     const { records, next } = this.journal.recover(group);
     demand(Array.from(records).length === 0, "right after `restart`, `recover` gives earlier records");
     demand(next === kept.next, "right after `restart`, `recover` gives another next number");

@@ -149,7 +149,7 @@ const journalTests: Readonly<Record<string, (checker: JournalChecker, prng: Prng
     appendSome(checker, prng, 30);
     await checker.settled();
     const before = checker.of(anew).next;
-    // Until a new record is durable, a crash must bring the earlier ones back: the agent would forget its promises unnoticed.
+    // Until a new record is durable, a crash must bring the earlier ones back. Otherwise the agent forgets its promises.
     checker.journal.restart(anew);
     await checker.crash();
     checker.beginAnew(anew);

@@ -1,6 +1,7 @@
 /**
  * Acceptance tests for links between agents. Links may lose and delay messages: the protocols tolerate that.
- * They must not repeat a message, change it or its sender, or deliver it while an agent is inside a call that sends.
+ * They must keep the order within a channel. They must not repeat a message, change it or its sender, or deliver it while an
+ * agent is inside a call that sends.
  * Agents keep the bytes that they get, so links must not use that memory again.
  */
 import {

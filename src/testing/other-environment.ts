@@ -19,7 +19,7 @@ const localised: readonly (readonly [on: object, name: string, at: number])[] = 
 const ownLocale = new Intl.DateTimeFormat().resolvedOptions().locale;
 /** Turkish differs in letter case and sort order. Many languages write numbers as it does, but none with Thai digits by default. */
 const locale = `${ownLocale.startsWith("tr") ? "en" : "tr"}-u-nu-thai`;
-/** Kiritimati is 14 hours ahead of UTC, and has the same time of day as Hawaii. */
+/** A zone with another time of day than ours. Kiritimati (UTC+14) would not do in Hawaii (UTC-10), so far from UTC we take UTC. */
 const zone = Math.abs(new Date().getTimezoneOffset()) > 7 * 60 ? "UTC" : "Pacific/Kiritimati";
 
 type Callable = (...given: unknown[]) => unknown;

@@ -13,7 +13,7 @@ type Method = (...values: unknown[]) => unknown;
 /** The guard has not run the tool. The message tells the model what to do. */
 export class NotRun extends Error {}
 
-/** What the model hears of a guard's own errors, like `DENIED`. They stay as they are for the program that catches them. */
+/** The text for the model, by error of the guard, like `DENIED`. We keep it here so that the program catches the error unchanged. */
 export const adviceFor: WeakMap<Error, string> = new WeakMap();
 
 /** What a tool of `@openai/agents` answers by default, instead of throwing. */
@@ -24,7 +24,7 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
   const has = (name: string): boolean => isRecord(tool) && typeof tool[name] === "function";
   // `execute`: `ai`, and the options of a tool of `@openai/agents`. `_call`: LangChain, where a class may have both.
   const names = ["execute", "_call"].filter(has);
-  // `invoke`: `@openai/agents`. That of a LangChain runnable takes other arguments, and Strands runs a tool without it.
+  // We wrap `invoke` only for `@openai/agents`. A LangChain runnable's `invoke` takes other arguments, and Strands bypasses `invoke`.
   if (names.length === 0 && has("invoke") && Reflect.get(tool, "type") === "function") names.push("invoke");
   if (names.length === 0)
     throw badOption(
@@ -65,19 +65,19 @@ function guardedMethod(tool: object, name: string, guard: Guard): Method {
     return guard(input, signalIn(more), async () => resultOf(await run(input, ...more)));
   };
   const byText: Method = async (context, text, ...more) => {
-    let hasThrown = false;
+    let isInTool = false;
     try {
       return await guard(JSON.parse(text as string), signalIn(more), async () => {
-        hasThrown = true;
+        isInTool = true;
         const result = await run(context, text, ...more);
-        hasThrown = false;
+        isInTool = false;
         if (typeof result === "string" && result.startsWith(swallowedError))
           throw new Error("The tool has failed.");
         return result;
       });
     } catch (error) {
       // An error ends the whole run. A tool that throws wants that, and its message is not for the model.
-      if (hasThrown) throw error;
+      if (isInTool) throw error;
       return adviceOf(error) ?? thrownMessage(error);
     }
   };

@@ -13,7 +13,10 @@ import { adviceFor, guarded, NotRun } from "./adapters.ts";
 export interface OnceOptions<Input> {
   /** Names the action, like `refund:1017`. Take it from your data: the id of a tool call changes when a model tries again. */
   readonly key: (input: Input) => string;
-  /** The arguments that count. A call with the same key and other such arguments is refused. Default, and if it finds none: all. */
+  /**
+   * Picks the arguments that identify the call. A call with the same key is refused if these differ. The whole input counts by
+   * default, and also if `bind` returns undefined or only undefined fields.
+   */
   readonly bind?: ((input: Input) => unknown) | undefined;
   /**
    * Asks the service what became of a run that did not finish: `{ ran: result }`, or `"notRun"` only if it certainly never will. Without
@@ -175,7 +178,7 @@ function isLostInJson(value: unknown): boolean {
   return typeof value === "bigint" || (isRecord(value) && !isPlain(value) && Object.keys(value).length === 0);
 }
 
-/** A result without JSON, like a circular one, goes to the gate as it is: its error says that the action has run. */
+/** Passes on a result that JSON can't encode, like a circular one. The gate then throws an error which says that the action has run. */
 function receiptOf(result: unknown): Json {
   try {
     return asJson(result);

@@ -24,7 +24,7 @@ const digestEvery = 8;
 
 /** The rules version that the group starts with. With earlier agents in the cluster, it is the first. */
 export function firstRules({ options, parts }: Pick<Stage, "options" | "parts">): number {
-  // Parts that were written for the first release take no rules.
+  // A `createState` that was written for the first release has no `rules` parameter.
   return options.earlierAgents > 0 || parts.createState.length === 1 ? 1 : rulesNumberMax;
 }
 

@@ -24,7 +24,7 @@ export type CoreInput = {
     : never;
 }[keyof LogCore<LogProtocol>];
 
-/** The inputs in the running hash. */
+/** The number that stands for each input in the running hash. */
 export const inputNumbers: Readonly<Record<CoreInput, number>> = {
   wake: 1,
   receive: 2,

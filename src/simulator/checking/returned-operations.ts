@@ -162,7 +162,7 @@ function assignSlots(
   let calls = 0;
   for (const [at, { called, returned }] of operations.entries()) {
     assert(returned !== null, "an unanswered operation returns at Infinity, which JSON turns into null");
-    // Texts would pass the next check, and then all operations would count as concurrent.
+    // Dates as texts would pass the next check, and then all operations would count as concurrent.
     assert(called !== null && !Number.isNaN(Number(called)), "the times of an operation are numbers");
     assert(called <= returned, "an operation is called before it returns");
     for (; calls < byCall.length && operations[byCall[calls]!]!.called <= returned; calls++) {

@@ -41,7 +41,7 @@ export interface SimulatedFleetOptions {
   /** Share of messages that are encoded and decoded, which also checks their size. Default 0.01. */
   readonly encoded?: number;
   /**
-   * If set, all messages use streams, as for agents with keys. During a cut a stream retransmits with exponential backoff, and
+   * If set, a cut treats all messages as streams, as for agents with keys: the stream retransmits with exponential backoff, and
    * later messages queue up. After this much silence it is replaced and its data lost. If absent, a cut loses messages.
    */
   readonly streamSilenceMsMax?: number;

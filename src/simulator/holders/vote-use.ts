@@ -1,6 +1,6 @@
 /**
  * Votes on a motion. All processes are voters, and each casts ballots until it hears the outcome. A process may end while a ballot is on
- * its way: that ballot may or may not count, but an acknowledged one must replace every earlier ballot.
+ * its way. That ballot may arrive at any later time, or never. Of a voter's acknowledged ballots, only the last may count.
  */
 import type { Json } from "../../core/json.ts";
 import { majority } from "../../core/quorum.ts";

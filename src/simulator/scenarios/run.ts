@@ -53,7 +53,7 @@ export class ScenarioRun implements StoryRun {
   readonly checker: ClusterChecker;
   readonly faults: Faults;
   readonly roles: AgentRoles;
-  /** `cast`, `end` and `insist` are released names, which scripts written as functions may use. */
+  /** `cast`, `end` and `insist` are aliases from an earlier release, which scripts written as functions may still use. */
   readonly cast: AgentRoles;
   readonly end: ScenarioRun["crash"] = this.crash.bind(this);
   readonly insist: ScenarioRun["requestUntil"] = this.requestUntil.bind(this);

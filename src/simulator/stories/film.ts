@@ -122,7 +122,7 @@ export class Film {
    * Total time before `until` in which running agents had different values that no log orders. An agent that only lags in a log
    * does not count: it answers no read until it has caught up.
    */
-  twoMindsMicros(until: number): number {
+  disagreementMicros(until: number): number {
     const moments = [...this.agents.values()]
       .flatMap((frames) => frames.map(({ time }) => time))
       .filter((time) => time < until);

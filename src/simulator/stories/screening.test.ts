@@ -43,8 +43,8 @@ describe("the stories of the page", () => {
     );
     expect(screening.film.agentsAt(1.9e6)[0]!.asked).toEqual(isGossip ? [] : ["green"]);
     expect([1.9e6, 2e6].map((time) => screening.film.cutAt(time).size)).toEqual([8, 0]);
-    expect(screening.film.twoMindsMicros(4e6) > 900_000).toBe(isGossip);
-    expect(screening.film.twoMindsMicros(4e6) === 0).toBe(!isGossip);
+    expect(screening.film.disagreementMicros(4e6) > 900_000).toBe(isGossip);
+    expect(screening.film.disagreementMicros(4e6) === 0).toBe(!isGossip);
     expect(new Set(valuesAt(screening, 4e6)).size).toBe(1);
   });
 });

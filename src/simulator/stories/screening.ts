@@ -29,7 +29,7 @@ export interface Screenplay extends Pick<SimulationChoices, "agents" | "seconds"
 
 const forever = "wait 1000h";
 
-/** Keeps only the result of a fleet's last hours. Otherwise its faults would take a hundredth of the timeline. */
+/** Drops the trace of the hours in which a fleet ages, except the last line. Otherwise the faults would fill only 1 % of the timeline. */
 function withoutAgeing(film: Film, sink: TraceSink): TraceSink {
   return (text) => {
     const last = film.lines.at(-1);

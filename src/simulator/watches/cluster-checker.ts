@@ -75,8 +75,8 @@ export class ClusterChecker {
   readonly #leaders = new Map<number, number>();
   /** Terms whose leader has asked another agent to take over (`campaignNow`). */
   readonly #transferTerms = new Set<number>();
-  /** Agents that were asked for a vote. Such an agent may lead although it is not a voter by its own log. */
-  readonly #askedForVote = new Set<string>();
+  /** Agents that were ever sent a pre-vote request. Such an agent may lead although it is not a voter by its own log. */
+  readonly #gotPreVote = new Set<string>();
   readonly #votes: Map<number, string>[];
   /** By agent. Until the disk has a record of the new life, a crash brings the old records back. */
   readonly #formerLives: (FormerLife | undefined)[] = [];
@@ -279,7 +279,7 @@ export class ClusterChecker {
 
   sent(agent: number, to: string, message: SimulatedMessage): void {
     if (message.kind === "campaignNow") this.#transferTerms.add(message.term);
-    if (message.kind === "preVoteRequest" || message.kind === "ballotRequest") this.#askedForVote.add(to);
+    if (message.kind === "preVoteRequest" || message.kind === "ballotRequest") this.#gotPreVote.add(to);
     if ("transfer" in message && message.transfer === true) this.#checkTransfer(agent, message.term);
     if (message.kind === "heartbeatAnswer") this.#checkPledge(agent, message.pledge ?? 0);
     else if (message.kind === "readAnswer" && message.outcome.kind === "index")
@@ -421,7 +421,7 @@ export class ClusterChecker {
     const { configuration, previousConfiguration } = this.#mirror(agent).pushed;
     const leaving = configuration.index > core.commitIndex ? previousConfiguration?.members : undefined;
     const mayVote = votersOf(configuration.members).includes(name) || votersOf(leaving).includes(name);
-    if (!mayVote && !this.#askedForVote.has(name))
+    if (!mayVote && !this.#gotPreVote.has(name))
       throw new Violation("electionQuorum", `${name} leads in term ${core.term} but is not a voter`);
     if (this.#isQuorum(configuration.members, "election", (at) => this.#votes[at]?.get(core.term) === name))
       return;
