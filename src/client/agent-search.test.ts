@@ -92,11 +92,19 @@ test("after a loss, it tries the members before the agents that were replaced", 
   await agents[0]!.close();
   await until(() => gateway.agent === "agent_2", "it has moved");
   expect(replaced.dials).toBe(0);
+  await agents[1]!.close();
+  const blamed = new Set<boolean | undefined>();
+  await until(() => {
+    blamed.add(gateway.problem()?.message.includes(replaced.address));
+    return replaced.dials > 1;
+  }, "it has tried the replaced agent in vain");
+  expect(blamed).not.toContain(true);
 });
 
 test("an agent that refuses the client's keys does not hide that the others are only down", async () => {
   const { agents, groups } = await fakeCluster(2);
   leads(groups, 0);
+  for (const group of groups) group.change(membersOf(agents.map(({ id }) => id)));
   const refusal = notDone("DENIED", "its keys have ended.", "Renew them.");
   const identify = vi.spyOn(agents[1]!.guard, "identify").mockReturnValue(refusal);
   const { gateway } = client({ agents: agents.map(({ address }) => address) });

@@ -154,11 +154,15 @@ export class AgentSearch {
 
   /** Members first: each removed agent whose machine is off costs a timeout. We keep those, because our report may be outdated. */
   #targets(): readonly string[] {
-    const targets = this.#pool.targets(this.#cluster.own);
-    const status = this.#lastReport?.status;
-    if (status === undefined || this.#pool.pin) return targets;
-    const outsiders = this.#pool.outsiders(status, this.#cluster.own);
-    return targets.toSorted((a, b) => Number(outsiders.has(a)) - Number(outsiders.has(b)));
+    const last = this.#lastChoices;
+    return this.#pool
+      .targets(this.#cluster.own)
+      .toSorted((a, b) => Number(last.has(a)) - Number(last.has(b)));
+  }
+
+  get #lastChoices(): ReadonlySet<string> {
+    const status = this.#pool.pin ? undefined : this.#lastReport?.status;
+    return status === undefined ? new Set() : this.#pool.outsiders(status, this.#cluster.own);
   }
 
   /** The address of the leader, if the agent in use follows one. */
@@ -329,7 +333,8 @@ export class AgentSearch {
   /** Stops using or trying this agent. `because` is the error that callers get while there is no other. */
   #drop(contact: Contact, because: QuorateError | undefined = this.#problem): void {
     if (this.#closed) return;
-    this.#problem = because;
+    // Callers need to know what is wrong with the members.
+    if (this.#problem === undefined || !this.#lastChoices.has(contact.target)) this.#problem = because;
     leave(contact);
     if (contact === this.#candidate) this.#leaveCandidate();
     if (contact === this.#current) {
