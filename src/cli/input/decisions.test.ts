@@ -345,7 +345,9 @@ test.each([
 test.each([
   ["a,b,c\n-,-,-\nx,y,z\n", 2],
   ["a\tb\n----\t---\nx\ty\n", 1],
-  ["from,to\nid,value\nname,title\n", 2],
+  ["a,b\n---,\nx,y\n", 2],
+  ["Payments, all,,\nid,value,note\nx,1,n\n", 1],
+  ["| a | b |\n|---|---||\n| x | y |\n", 1],
   ["| a | b |\n|---|---|\n| id | value |\n| --- | |\n", 2],
 ])("the table %j has %i decisions", async (content, count) => {
   expect(await decisionsOf(content)).toHaveLength(count);
@@ -353,6 +355,7 @@ test.each([
 
 test.each([
   ["| a | b |\n|---|---|\n| 1 | 2 |\n\n| c | d |\n|:--|--:|\n", "Line 5 of d.jsonl begins another table"],
+  ["Payments,May\nid,value\nx,5\n", "Line 2 of d.jsonl looks like a second header"],
   ["to,subject\nann,1\nto,subject\nbob,2\n", "Line 3 of d.jsonl repeats the header"],
   ['name, city, zip\nann, "Paris, TX"\n', "Line 2 of d.jsonl has a space before a quoted cell"],
 ])("the table %j is refused", async (content, words) => {

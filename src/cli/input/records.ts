@@ -125,25 +125,27 @@ function* rowsOf(
   const { top, topLine, titleLines } = start;
   let header: Header | undefined;
   let hasRows = false;
+  /** A rule or a row has confirmed the header. */
+  let isCertain = false;
   // Markdown pads its cells, and has a row of dashes below the header.
   let isMarkdown = /^\s*\|/.test(top);
   for (const { line, cells: padded, delimiter } of cellsIn(top, rest, topLine, options)) {
-    const hasPipes = delimiter === "|";
-    if (line === (header?.line ?? topLine) + 1 && isRule(padded, hasPipes ? anyRule : clearRule)) {
-      isMarkdown = hasPipes;
+    if (line === (header?.line ?? topLine) + 1 && isRule(padded, delimiter)) {
+      isMarkdown = delimiter === "|";
+      isCertain = true;
       continue;
     }
-    if (isMarkdown && isRule(padded, clearRule))
+    if (isMarkdown && isClearRule(withoutEdges(padded)))
       throw fail(line - 1, "begins another table", "Give one table, with one header.");
     const cells = isMarkdown ? markdownCells(padded) : padded;
     if (cells.every((cell) => cell.trim() === "")) continue;
-    if (header === undefined || (!hasRows && isTitleAbove(header, cells))) {
+    if (header === undefined || (!isCertain && isTitleAbove(header, cells, line, options))) {
       if (isHeader(cells)) header = headerOf(cells, line, options);
       continue;
     }
     const note = hasRows ? undefined : doubtAbout(header, titleLines, cells);
     yield { line, cells: cellsBelow(header, cells, line, options), note };
-    hasRows = true;
+    hasRows = isCertain = true;
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
 }
@@ -172,14 +174,25 @@ function headerOf(cells: readonly string[], line: number, { fail }: RecordOption
   const folded = names.map((name) => (/^(id|value)$/i.test(name) ? name.toLowerCase() : name));
   const twice = folded.find((name, at) => name !== "" && folded.indexOf(name) < at);
   if (twice !== undefined) throw fail(line, `has two columns named ${shownText(twice)}`, tableHint);
-  return { names, line, isSpaced: cells.slice(1).every((name) => name.startsWith(" ")) };
+  return { names, line, isSpaced: cells.slice(1).every((name) => name === "" || name.startsWith(" ")) };
 }
 
-/** A title with a comma and a space looks like a header. We know better if the next row has the usual names. */
-function isTitleAbove({ names, isSpaced }: Header, cells: readonly string[]): boolean {
+/** A title with a comma looks like a header. We know better if the next row has the usual names. Throws if both readings are likely. */
+function isTitleAbove(
+  { names, isSpaced }: Header,
+  cells: readonly string[],
+  line: number,
+  { fail }: RecordOptions,
+): boolean {
   const has = (row: readonly string[], name: string): boolean =>
     row.some((cell) => cell.trim().toLowerCase() === name);
-  return isSpaced && has(cells, "id") && has(cells, "value") && !has(names, "id");
+  if (!has(cells, "id") || !has(cells, "value") || has(names, "id")) return false;
+  if (isSpaced) return true;
+  throw fail(
+    line,
+    "looks like a second header",
+    "If a title stands above it, remove that. Otherwise move this row down.",
+  );
 }
 
 /** A warning if the header may as well be a title, or a sentence in a plain list. Those have a space after each comma. */
@@ -195,16 +208,21 @@ function doubtAbout(
   return undefined;
 }
 
-const anyRule = /^:?-+:?$/;
-/** One or two dashes may also stand for an empty cell. */
-const clearRule = /^(?::-+:?|-+:|-{3,})$/;
+/** Whether the row below a header only underlines it. */
+function isRule(padded: readonly string[], delimiter: string): boolean {
+  return delimiter === "|"
+    ? /^[-:]*-[-:]*$/.test(padded.map((cell) => cell.trim()).join(""))
+    : isClearRule(padded);
+}
 
-/** Ignores the empty cells outside the outer pipes. */
-function isRule(padded: readonly string[], dashes: RegExp): boolean {
-  const cells = padded
-    .map((cell) => cell.trim())
-    .filter((cell, at) => cell !== "" || (at > 0 && at < padded.length - 1));
-  return cells.length > 0 && cells.every((cell) => dashes.test(cell));
+/** Elsewhere, one or two dashes may stand for an empty cell. */
+function isClearRule(cells: readonly string[]): boolean {
+  return cells.length > 0 && cells.every((cell) => /^(?::-+:?|-+:|-{3,})$/.test(cell.trim()));
+}
+
+/** Drops the empty cells outside the outer pipes. */
+function withoutEdges(padded: readonly string[]): readonly string[] {
+  return padded.filter((cell, at) => cell.trim() !== "" || (at > 0 && at < padded.length - 1));
 }
 
 /** Trims them, and joins those that an escaped `|` has split. */
