@@ -30,9 +30,9 @@ test.skipIf(process.platform === "win32")("a read-only file and a broken link ar
 
 test.skipIf(process.platform === "win32")("so is a file that this user may not write", () => {
   writeFileSync(path("foreign"), "");
-  expect(() => whileFailing("accessSync", "EACCES", () => checkWritable(path("foreign")))).toThrow(
-    "read-only",
-  );
+  const check = (name: string) => () => whileFailing("accessSync", "EACCES", () => checkWritable(path(name)));
+  expect(check("foreign")).toThrow("may not write to it");
+  expect(check("absent/file")).toThrow(`may not write to ${folder}.`);
 });
 
 test("a folder, and a file that is not UTF-8, are refused", () => {

@@ -116,21 +116,23 @@ export function textOf({ path }: Pick<FileEdit, "path">): string | undefined {
 
 /** `write` renames, which would replace a read-only file or a broken link. And it would damage text in another encoding. */
 export function checkWritable(path: string): void {
-  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) {
+    let folder = dirname(resolve(path));
+    while (!existsSync(folder) && folder !== dirname(folder)) folder = dirname(folder);
+    return checkAccess(path, folder);
+  }
   if (!existsSync(path)) throw unchangeable(path, "it links to a file that does not exist");
   if (!statSync(path).isFile()) throw unchangeable(path, "it is not a file");
-  if ((statSync(path).mode & 0o200) === 0 || !mayReplace(realpathSync(path)))
-    throw unchangeable(path, "it is read-only");
+  if ((statSync(path).mode & 0o200) === 0) throw unchangeable(path, "it is read-only");
+  for (const place of [path, dirname(realpathSync(path))]) checkAccess(path, place);
   if (!isUtf8(readFileSync(path))) throw unchangeable(path, "it is not UTF-8");
 }
 
-/** False for a file, or in a folder, of another user. */
-function mayReplace(file: string): boolean {
+function checkAccess(path: string, place: string): void {
   try {
-    for (const path of [file, dirname(file)]) accessSync(path, constants.W_OK);
-    return true;
+    accessSync(place, constants.W_OK);
   } catch {
-    return false;
+    throw unchangeable(path, `this user may not write to ${place === path ? "it" : place}`);
   }
 }
 
