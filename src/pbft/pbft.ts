@@ -285,7 +285,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const changed = state.peers[state.placeOf(id)];
     if (!up && changed !== undefined) linkBroke(state, changed);
     if (!state.woken) return;
-    state.linkChangedAt = now.monotonic;
+    if (changed !== undefined) state.linkChangedAt = now.monotonic;
     if (!up) return this.#finish();
     state.transit.clear();
     state.answerDue = now.monotonic;
