@@ -1,6 +1,8 @@
 /** Clients for the tests of gateways to other agents. */
+import { createServer } from "node:net";
 import { onTestFinished } from "vitest";
 import type { FakeGroup } from "../../test/support/fake-group.ts";
+import { freePort } from "../../test/support/runtime.ts";
 import { encodeCommand } from "../core/entry.ts";
 import { ClientPool, type ClientOptions } from "./client-pool.ts";
 import type { Gateway } from "../net/gateway.ts";
@@ -43,4 +45,14 @@ export function leads(groups: readonly FakeGroup[], leader: number, term = 1): v
   const id = groups[leader]?.self;
   for (const [position, group] of groups.entries())
     group.lead(position === leader ? "leader" : "follower", id, term);
+}
+
+/** Accepts connections and never answers, like a suspended process. */
+export async function silentServer(): Promise<{ readonly address: string; dials: number }> {
+  const port = await freePort();
+  const silent = { address: `127.0.0.1:${port}`, dials: 0 };
+  const server = createServer(() => (silent.dials += 1));
+  onTestFinished(() => void server.close());
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  return silent;
 }

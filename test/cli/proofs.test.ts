@@ -108,7 +108,9 @@ describe("with pbft", { timeout: 120_000 }, () => {
     expect(await refusalOf(place, "init", ...own, "--join", target)).toContain("can't change");
     expect(await refusalOf(place, "backup", "b.snapshot")).toContain("quorate cert get");
     const { leader } = await place.json(["status"]);
-    expect(await refusalOf(place, "transfer", "--to", String(leader))).toContain("the members lead in turn");
+    expect(await place.json(["transfer", "--to", String(leader)])).toEqual({ leader });
+    const afterNext = `agent_${((Number(String(leader).at(-1)) + 1) % 4) + 1}`;
+    expect(await refusalOf(place, "transfer", "--to", afterNext)).toContain("the members lead in turn");
     await place.stopServing();
 
     const folder = join(".quorate", "agent_1");
