@@ -174,6 +174,7 @@ export const voteTools: readonly Tool[] = [
       const { kind } = await session.state.motions.open(name, motion);
       if (kind === "argumentsDiffer") return `${name} is another question: choose another name.`;
       const opened = await session.state.motions.get(name);
+      // Another vote may have taken the name already. None has `openedAt` -1.
       session.votes.set(name, opened?.question === motion.question ? opened.openedAt : -1);
       return `${name} is ${kind}. Call vote_result.`;
     },

@@ -2,32 +2,17 @@
  * Reads many values from a text: JSON lines, a JSON array over several lines, or a table (CSV) with a header. Keeps one line, one
  * array element or a few rows in memory at a time.
  */
-import Papa from "papaparse";
-
 import { withoutStop } from "../../core/arguments.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { stringOrNumber } from "../../core/json-text.ts";
 import { limits } from "../../core/limits.ts";
 import type { Json } from "../../state/index.ts";
-import { tooLong } from "./text-lines.ts";
-import { faultIn, faultWords, type GivenValue, shownText, valueFromJson } from "./values.ts";
+import { type RecordOptions, rowsOf, type TableRow } from "./tables.ts";
+import { newlinesIn, tooLong } from "./text-lines.ts";
+import { faultIn, faultWords, type GivenValue, valueFromJson } from "./values.ts";
 
-/** A JSON value, or the cells of a row by column name. The first line is 1. */
-type FileRecord = { readonly line: number } & (
-  | GivenValue
-  | { readonly cells: Readonly<Record<string, string>>; readonly note?: string | undefined }
-);
-
-interface RecordOptions {
-  /** The file, for messages. */
-  readonly name: string;
-  /** Finds the header, since there may be a title above it. By default, it is the first row with several cells. */
-  readonly isHeader?: (cells: readonly string[]) => boolean;
-  /** Skips unnamed columns before the first named one. Data frames of pandas and R number their rows there. */
-  readonly skipsRowNames?: boolean;
-  /** Creates the error for a line; `what` follows "Line 7". */
-  readonly fail: (line: number, what: string, hint: string) => Error;
-}
+/** The first line is 1. */
+type FileRecord = ({ readonly line: number } & GivenValue) | TableRow;
 
 type FileRecords = Generator<FileRecord, void, undefined>;
 
@@ -43,7 +28,11 @@ export function* recordsIn(given: Iterable<string>, options: RecordOptions): Fil
   for (const text of lines) {
     line += 1;
     if (text.trim() === "") continue;
-    if (isArray === undefined && isInTable(text)) return yield* rowsOf(text, lines, line, options);
+    if (isArray === undefined && isInTable(text)) {
+      // If it is no table either, say what is wrong with it as JSON.
+      if (!(yield* rowsOf(text, lines, line, options))) parsed(text, line, options);
+      return;
+    }
     const isFirst = isArray === undefined;
     isArray ??= /^\s*\[/.test(text) && depthOf(text) > 0;
     if (!isArray) {
@@ -110,206 +99,4 @@ function parsed(text: string, line: number, { fail }: RecordOptions): GivenValue
 function depthOf(text: string): number {
   const bare = text.replaceAll(stringOrNumber, "");
   return bare.replaceAll(/[^[{]/g, "").length - bare.replaceAll(/[^\]}]/g, "").length;
-}
-
-function* rowsOf(
-  first: string,
-  rest: Iterator<string, void>,
-  firstLine: number,
-  options: RecordOptions,
-): FileRecords {
-  const { fail, isHeader = (cells) => cells.filter((cell) => cell.trim() !== "").length > 1 } = options;
-  const start = belowTitle(first, rest, firstLine);
-  // Without any delimiter it is not a table: say what is wrong with it as JSON.
-  if (start === undefined) return void parsed(first, firstLine, options);
-  const { top, topLine, titleLines } = start;
-  let header: Header | undefined;
-  let hasRows = false;
-  /** A rule or a row has confirmed the header. */
-  let isCertain = false;
-  // Markdown pads its cells, and has a row of dashes below the header.
-  let isMarkdown = /^\s*\|/.test(top);
-  for (const { line, cells: padded, delimiter } of cellsIn(top, rest, topLine, options)) {
-    if (line === (header?.line ?? topLine) + 1 && isRule(padded, delimiter)) {
-      isMarkdown = delimiter === "|";
-      isCertain = true;
-      continue;
-    }
-    if (isMarkdown && isClearRule(withoutEdges(padded)))
-      throw fail(line - 1, "begins another table", "Give one table, with one header.");
-    const cells = isMarkdown ? markdownCells(padded) : padded;
-    if (cells.every((cell) => cell.trim() === "")) continue;
-    if (header === undefined || (!isCertain && isTitleAbove(header, cells, line, options))) {
-      if (isHeader(cells)) header = headerOf(cells, line, options);
-      continue;
-    }
-    const note = hasRows ? undefined : doubtAbout(header, titleLines, cells);
-    yield { line, cells: cellsBelow(header, cells, line, options), note };
-    hasRows = isCertain = true;
-  }
-  if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
-}
-
-/** Skips to the first line with a delimiter. A title would keep Papa from detecting that. */
-function belowTitle(first: string, rest: Iterator<string, void>, firstLine: number) {
-  let [top, topLine, titleLines] = [first, firstLine, 0];
-  while (!/[,;|\t]/.test(top)) {
-    if (top.trim() !== "") titleLines += 1;
-    const next = rest.next();
-    if (next.done === true) return undefined;
-    [top, topLine] = [next.value, topLine + 1];
-  }
-  return { top, topLine, titleLines };
-}
-
-interface Header {
-  readonly names: readonly string[];
-  readonly line: number;
-  /** It has a space after each delimiter. Then leading spaces in the rows are trimmed, too. */
-  readonly isSpaced: boolean;
-}
-
-function headerOf(cells: readonly string[], line: number, { fail }: RecordOptions): Header {
-  const names = cells.map((name) => name.trim());
-  const folded = names.map((name) => (/^(id|value)$/i.test(name) ? name.toLowerCase() : name));
-  const twice = folded.find((name, at) => name !== "" && folded.indexOf(name) < at);
-  if (twice !== undefined) throw fail(line, `has two columns named ${shownText(twice)}`, tableHint);
-  return { names, line, isSpaced: cells.slice(1).every((name) => name === "" || name.startsWith(" ")) };
-}
-
-/** A title with a comma looks like a header. We know better if the next row has the usual names. Throws if both readings are likely. */
-function isTitleAbove(
-  { names, isSpaced }: Header,
-  cells: readonly string[],
-  line: number,
-  { fail }: RecordOptions,
-): boolean {
-  const has = (row: readonly string[], name: string): boolean =>
-    row.some((cell) => cell.trim().toLowerCase() === name);
-  if (!has(cells, "id") || !has(cells, "value") || has(names, "id")) return false;
-  if (isSpaced) return true;
-  throw fail(
-    line,
-    "looks like a second header",
-    "If a title stands above it, remove that. Otherwise move this row down.",
-  );
-}
-
-/** A warning if the header may as well be a title, or a sentence in a plain list. Those have a space after each comma. */
-function doubtAbout(
-  { line, isSpaced }: Header,
-  titleLines: number,
-  firstRow: readonly string[],
-): string | undefined {
-  if (titleLines > (isSpaced ? 0 : 1))
-    return `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
-  if (isSpaced && !firstRow.some((cell) => cell.startsWith(" ")))
-    return `Line ${line} is read as the header. If it is a title, remove it.`;
-  return undefined;
-}
-
-/** Whether the row below a header only underlines it. */
-function isRule(padded: readonly string[], delimiter: string): boolean {
-  return delimiter === "|"
-    ? /^[-:]*-[-:]*$/.test(padded.map((cell) => cell.trim()).join(""))
-    : isClearRule(padded);
-}
-
-/** Elsewhere, one or two dashes may stand for an empty cell. */
-function isClearRule(cells: readonly string[]): boolean {
-  return cells.length > 0 && cells.every((cell) => /^(?::-+:?|-+:|-{3,})$/.test(cell.trim()));
-}
-
-/** Drops the empty cells outside the outer pipes. */
-function withoutEdges(padded: readonly string[]): readonly string[] {
-  return padded.filter((cell, at) => cell.trim() !== "" || (at > 0 && at < padded.length - 1));
-}
-
-/** Trims them, and joins those that an escaped `|` has split. */
-function markdownCells(padded: readonly string[]): readonly string[] {
-  if (!padded.some((cell) => cell.endsWith("\\"))) return padded.map((cell) => cell.trim());
-  return padded
-    .join("|")
-    .split(/(?<!\\)\|/)
-    .map((cell) => cell.replaceAll("\\|", "|").trim());
-}
-
-const tableHint = "Give the columns names in a first row, like: id,value";
-
-function cellsBelow(
-  { names: header, isSpaced }: Header,
-  given: readonly string[],
-  line: number,
-  { fail, skipsRowNames = false }: RecordOptions,
-): Readonly<Record<string, string>> {
-  if (isSpaced && given.some((cell) => /^ +"[^"]*$/.test(cell)))
-    throw fail(line, "has a space before a quoted cell", "Remove the spaces after the separators.");
-  const cells = isSpaced ? given.map((cell) => cell.trimStart()) : given;
-  const first = skipsRowNames ? header.findIndex((name) => name !== "") : 0;
-  const extra = cells.find((cell, at) => at >= first && cell.trim() !== "" && (header[at] ?? "") === "");
-  if (extra !== undefined)
-    throw fail(
-      line,
-      `has a cell without a name above it: ${shownText(extra)}`,
-      `The columns are named by: ${shownText(header.join(", "))}. Name all of them there; if that is a title, remove it.`,
-    );
-  if (header.every((name, at) => name === cells[at]?.trim()))
-    throw fail(line, "repeats the header", "Give one table, with one header.");
-  if (cells.length === 1) throw fail(line, "has a single cell", "Remove what is not part of the table.");
-  const named = header.flatMap((name, at) => (name === "" ? [] : [[name, cells[at] ?? ""] as const]));
-  return Object.fromEntries(named);
-}
-
-function newlinesIn(text: string): number {
-  return text.split("\n").length - 1;
-}
-
-const quoteHint = 'Put the whole cell in quotes, and double those inside: """Big"" sale"';
-/** The first wins a tie: a comma is more often part of a name than a tab or a semicolon. */
-const delimitersToGuess = ["\t", ";", ",", "|"];
-const batchCharacters = 64 * 1024;
-
-/** Parses a batch of lines at a time. Its last row may continue in a quoted cell, so we parse that again with the next batch. */
-function* cellsIn(
-  first: string,
-  rest: Iterator<string, void>,
-  firstLine: number,
-  { name, fail }: RecordOptions,
-): Generator<
-  { readonly line: number; readonly cells: readonly string[]; readonly delimiter: string },
-  void,
-  undefined
-> {
-  const held = [first];
-  let line = firstLine;
-  let delimiter: string | undefined;
-  for (let isLast = false; !isLast;) {
-    const heldSize = held.reduce((sum, text) => sum + text.length + 1, 0);
-    if (heldSize > limits.lineCharactersMax)
-      throw tooLong(name, `in the row of line ${line}`, limits.lineCharactersMax);
-    // At least double a long row, so that parsing it takes linear time.
-    for (let added = 0; added < Math.max(batchCharacters, heldSize) && !isLast;) {
-      const next = rest.next();
-      if (next.done === true) isLast = true;
-      else {
-        held.push(next.value);
-        added += next.value.length + 1;
-      }
-    }
-    // Papa drops a byte order mark at the start, so give it one that is not part of a cell.
-    const text = `\uFEFF${held.join("\n")}`;
-    delimiter ??= Papa.parse(text, { preview: 1, skipEmptyLines: "greedy", delimitersToGuess }).meta
-      .delimiter;
-    // Keep blank lines, so that line numbers stay right.
-    const { data: rows, errors } = Papa.parse<string[]>(text, { delimiter, newline: "\n" });
-    // After a stray quote, Papa reads later rows as a part of this one.
-    const misquoted = rows[errors.find(({ type }) => type === "Quotes")?.row ?? -1];
-    const batchLine = line;
-    for (const cells of isLast ? rows : rows.slice(0, -1)) {
-      if (cells === misquoted) throw fail(line, "has a quote that does not enclose its cell", quoteHint);
-      yield { line, cells, delimiter };
-      line += 1 + newlinesIn(cells.join(""));
-    }
-    held.splice(0, line - batchLine);
-  }
 }

@@ -57,3 +57,7 @@ export function tooLong(
     hint: "Only a file of decisions or tasks, with one value a line or row, may have any size.",
   });
 }
+
+export function newlinesIn(text: string): number {
+  return text.split("\n").length - 1;
+}
