@@ -140,24 +140,24 @@ export class AgentSearch {
 
   /** Addresses that may be better than the agent in use. Undefined if there is no reason to search. */
   #betterTargets(): readonly string[] | undefined {
-    const targets = this.#targets();
+    const targets = this.#pool.targets(this.#cluster.own);
     const current = this.#current;
     const first = this.#cluster.own === undefined ? this.#pool.found : undefined;
-    if (current === undefined) return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
+    if (current === undefined)
+      return this.#membersFirst(targets).toSorted((a, b) => Number(b === first) - Number(a === first));
     if (this.#pool.pin) return undefined;
     const others = targets.filter((target) => target !== current.target);
-    if (this.#mayHang) return others;
-    if (this.#electionEndMs !== undefined) return this.#electionEndMs > performance.now() ? [] : others;
+    if (this.#mayHang) return this.#membersFirst(others);
+    if (this.#electionEndMs !== undefined)
+      return this.#electionEndMs > performance.now() ? [] : this.#membersFirst(others);
     const target = this.#leaderTarget;
     return target === undefined || target === current.target ? undefined : [target];
   }
 
-  /** Members first: each removed agent whose machine is off costs a timeout. We keep those, because our report may be outdated. */
-  #targets(): readonly string[] {
+  /** Each removed agent whose machine is off costs a timeout. We keep those, because our report may be outdated. */
+  #membersFirst(targets: readonly string[]): readonly string[] {
     const last = this.#lastChoices;
-    return this.#pool
-      .targets(this.#cluster.own)
-      .toSorted((a, b) => Number(last.has(a)) - Number(last.has(b)));
+    return targets.toSorted((a, b) => Number(last.has(a)) - Number(last.has(b)));
   }
 
   get #lastChoices(): ReadonlySet<string> {
