@@ -42,34 +42,36 @@ export async function askTable<Reply>(
 /** What one row adds to a metric. An expired row counts as expired even if no command has noticed it yet. */
 type Measure<Row> = (row: Row, nowMs: number) => number;
 
+/** The query that lists a table's rows, and the field of its pages that has them. */
+interface Listing {
+  readonly query: string;
+  readonly filter?: Readonly<Record<string, Json>>;
+  readonly rows: string;
+}
+
 class Tally<Row> {
   readonly #machine: string;
-  readonly #table: string;
+  readonly #listing: Listing;
   readonly #measures: readonly (readonly [MetricName, Measure<Row>])[];
   #after: string | undefined;
   #soFar: readonly number[];
   #whole: readonly number[] | undefined;
 
-  constructor(machine: string, table: string, measures: Partial<Record<MetricName, Measure<Row>>>) {
+  constructor(machine: string, listing: Listing, measures: Partial<Record<MetricName, Measure<Row>>>) {
     this.#machine = machine;
-    this.#table = table;
+    this.#listing = listing;
     this.#measures = Object.entries(measures) as [MetricName, Measure<Row>][];
     this.#soFar = this.#measures.map(() => 0);
   }
 
   /** The counts of the last complete pass. During the first pass, the counts so far. */
   async count(hub: TallySource): Promise<readonly Count[]> {
+    const { query, filter, rows } = this.#listing;
     for (let pages = 0; pages < pagesMax; pages++) {
-      // Counting the ballots of 4,000 closed motions would hold up writes for 200 ms.
-      const argument = {
-        ...(this.#table === "motions" && { open: true }),
-        ...(this.#after !== undefined && { after: this.#after }),
-      };
-      // Finished gates count for nothing, and a million of them would delay an alert by hours.
-      const query = this.#table === "gates" ? "unfinished" : "list";
+      const argument = { ...filter, ...(this.#after !== undefined && { after: this.#after }) };
       const page = await askTable<Page<Row>>(hub, this.#machine, query, argument);
       if (page === undefined) return [];
-      this.#add(page[this.#table]!);
+      this.#add(page[rows]!);
       this.#after = page.next;
       if (this.#after !== undefined) continue;
       this.#whole = this.#soFar;
@@ -88,19 +90,27 @@ class Tally<Row> {
   }
 }
 
+const listings = {
+  leases: { query: "list", rows: "leases" },
+  // Finished gates count for nothing, and a million of them would delay an alert by hours.
+  gates: { query: "unfinished", rows: "gates" },
+  // Counting the ballots of 4,000 closed motions would hold up writes for 200 ms.
+  motions: { query: "list", filter: { open: true }, rows: "motions" },
+} satisfies Record<string, Listing>;
+
 const tallyOf = {
   leases: (machine: string) =>
-    new Tally<LeaseState>(machine, "leases", {
+    new Tally<LeaseState>(machine, listings.leases, {
       quorate_lease_holders: ({ holders }, nowMs) => holders.filter(({ untilMs }) => untilMs > nowMs).length,
       quorate_lease_waiters: ({ waiting }) => waiting,
     }),
   gates: (machine: string) =>
-    new Tally<GateState>(machine, "gates", {
+    new Tally<GateState>(machine, listings.gates, {
       quorate_gates_in_doubt: (gate, nowMs) =>
         Number(gate.kind === "inDoubt" || (gate.kind === "running" && gate.untilMs <= nowMs)),
     }),
   motions: (machine: string) =>
-    new Tally<MotionState>(machine, "motions", {
+    new Tally<MotionState>(machine, listings.motions, {
       quorate_motions_open: ({ outcome, closesAtMs }, nowMs) =>
         Number(outcome === undefined && closesAtMs > nowMs),
     }),
