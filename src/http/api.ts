@@ -102,7 +102,7 @@ export async function answer(
       shared: (kind: SharedKindName, state?: string) => callers.shared(group, kind, state),
     } as unknown as Request;
     if (isStream) {
-      const progress = new ProgressSender(response, markOf(agent));
+      const progress = new ProgressSender(response, shortIdOf(agent.cluster));
       const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
       const resumed = await checkedEvents(events, used, lastEvent, call);
       await sendEvents(response, resumed, signal, progress, () => used && checkMember(agent, used.hub));
@@ -250,15 +250,11 @@ function queryOf(
   if (typeof lastEvent === "string") asked["from"] = lastEvent;
   const [, index, mark] = /^(\d+)-([\da-f]{8})$/.exec(asked["from"] ?? "") ?? [];
   if (index !== undefined) {
-    if (mark !== markOf(agent)) throw compactedError(Number(index), 1);
+    // A new cluster at this address uses the same indexes for other writes.
+    if (mark !== shortIdOf(agent.cluster)) throw compactedError(Number(index), 1);
     asked["from"] = index;
   }
   return checked("The query", query, asked);
-}
-
-/** The suffix of event ids. A new cluster at this address uses the same indexes for other writes. */
-function markOf({ cluster }: AgentRuntime): string {
-  return shortIdOf(cluster);
 }
 
 /** The name that the client acts under. A client with a certificate or token may use only that name. */

@@ -4,7 +4,7 @@ import { basename, dirname, resolve } from "node:path";
 
 import { notDone, QuorateError } from "../../core/errors.ts";
 import { groupDefault, groupName } from "../../core/ids.ts";
-import { neededOf, quorumOf } from "../../core/quorum.ts";
+import { byzantineQuorum, neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { checkQuorums } from "../../driver/group-options.ts";
 import { createEmptyGroup } from "../../files/backup/restore.ts";
@@ -100,7 +100,7 @@ async function begin(
 ): Promise<RunningCluster> {
   const { folder, needed, choice, agents = agentsDefault } = options;
   const before = readClusterFolder(folder) ?? (await create(options));
-  if (before === undefined && choice?.mechanism === "pbft" && agents < 4)
+  if (before === undefined && choice?.mechanism === "pbft" && byzantineQuorum(agents).faulty === 0)
     context.remark(
       "This pbft group tolerates no liar, and can't grow. For one that does: --fresh --agents 4",
     );
