@@ -231,7 +231,11 @@ describe("a file of decisions", () => {
     ['to,subject\nann,Hi\nbob,"open\ncyd,Yo', "Line 3 of d.jsonl has a quote"],
     ["to,to\nann,bob", "Line 1 of d.jsonl has two columns named to"],
     ["Value,value\na,b", "Line 1 of d.jsonl has two columns named value"],
-  ])("a table that would lose cells is refused: %j", async (text, message) => {
+    ["| a | b |\n|---|---|\n| 1 | 2 |\n\n| c | d |\n|:--|--:|\n", "Line 5 of d.jsonl begins another table"],
+    ["Payments,May\nid,value\nx,5\n", "Line 2 of d.jsonl looks like a second header"],
+    ["to,subject\nann,1\nto,subject\nbob,2\n", "Line 3 of d.jsonl repeats the header"],
+    ['name, city, zip\nann, "Paris, TX"\n', "Line 2 of d.jsonl has a space before a quoted cell"],
+  ])("a table that would be misread is refused: %j", async (text, message) => {
     expect((await errorOf(text)).message).toContain(message);
   });
 
@@ -351,15 +355,6 @@ test.each([
   ["| a | b |\n|---|---|\n| id | value |\n| --- | |\n", 2],
 ])("the table %j has %i decisions", async (content, count) => {
   expect(await decisionsOf(content)).toHaveLength(count);
-});
-
-test.each([
-  ["| a | b |\n|---|---|\n| 1 | 2 |\n\n| c | d |\n|:--|--:|\n", "Line 5 of d.jsonl begins another table"],
-  ["Payments,May\nid,value\nx,5\n", "Line 2 of d.jsonl looks like a second header"],
-  ["to,subject\nann,1\nto,subject\nbob,2\n", "Line 3 of d.jsonl repeats the header"],
-  ['name, city, zip\nann, "Paris, TX"\n', "Line 2 of d.jsonl has a space before a quoted cell"],
-])("the table %j is refused", async (content, words) => {
-  expect((await errorOf(content)).message).toContain(words);
 });
 
 test("the rule and the padding of a Markdown table are not decided", async () => {
