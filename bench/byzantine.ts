@@ -1,9 +1,9 @@
-/** What it costs that any agent may lie: the same writes with PBFT among four and seven agents, and with Raft among three, in turns. */
+/** The cost of Byzantine fault tolerance: the same writes with PBFT among four and seven agents, and with Raft among three, in turns. */
 import { contender, type Measured, measureRound, type Turns } from "./contender.ts";
 import { hasProbe, measureLimit } from "./limit.ts";
 import { median } from "./report.ts";
 
-/** `folder`: on the disk that is measured, or on none. */
+/** `folder` is on the measured disk if `isDurable`, and otherwise in memory. */
 export async function benchByzantine(
   folder: string,
   isDurable: boolean,

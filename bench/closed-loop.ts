@@ -1,4 +1,4 @@
-/** Closed-loop load: so many callers, each sends its next request when the last one is answered. */
+/** Closed-loop load: each of a fixed number of callers sends its next request when the last one is answered. */
 
 export interface LoadResult {
   readonly seconds: number;
@@ -10,7 +10,7 @@ export interface LoadResult {
   readonly clientCpuPercent: number;
 }
 
-/** Latencies in milliseconds, without an object each. */
+/** Latencies in milliseconds, in a typed array, so that recording one allocates no object. */
 class Latencies {
   #values = new Float64Array(1 << 16);
   #count = 0;
@@ -24,7 +24,7 @@ class Latencies {
     this.#values[this.#count++] = ms;
   }
 
-  /** The values at these fractions (0 to 1) of the sorted whole. */
+  /** Each fraction is from 0 to 1: 0.5 gives the median. */
   quantiles(fractions: readonly number[]): number[] {
     const sorted = this.#values.subarray(0, this.#count).sort();
     return fractions.map(

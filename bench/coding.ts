@@ -1,4 +1,4 @@
-/** What the tools and hooks of coding agents cost, with one agent in a clone of this repository. Each is measured in turns with its floor. */
+/** What the tools and hooks of coding agents cost, with one agent in a clone of this repository. Each is measured in turns with a baseline. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";

@@ -19,7 +19,7 @@ export interface Turns {
   readonly repeats: number;
 }
 
-/** Measures each once. Another one begins in each repeat, because the disk is still busy with what the one before wrote. */
+/** Measures each contender once. The order rotates with `repeat`, because each finds the disk still busy with its predecessor's writes. */
 export async function measureRound<Name extends string, One, Result>(
   repeat: number,
   all: Readonly<Record<Name, One>>,

@@ -20,7 +20,7 @@ import type { LogMessage, LogPromise, LogProtocol } from "../dist/log/index.js";
 import type { PaxosCore } from "../dist/paxos/index.js";
 import type { RaftCore } from "../dist/raft/index.js";
 
-/** Messages on their way, the oldest first; nothing is made for one, so that what is measured is the cores. */
+/** Messages in flight, the oldest first. It allocates no object per message, so that we measure only the cores. */
 class Mail {
   readonly #senders: Member[] = [];
   readonly #receivers: Member[] = [];
@@ -32,7 +32,7 @@ class Mail {
     this.#messages.push(message);
   }
 
-  /** Hands out each, also those that are pushed meanwhile. */
+  /** Delivers all messages, including those that are pushed meanwhile. */
   deliver(receive: (from: Member, to: Member, message: LogMessage | LogPromise) => void): void {
     for (let at = 0; at < this.#messages.length; at++) {
       receive(
@@ -110,7 +110,7 @@ class CoreCluster {
     return first;
   }
 
-  /** Everything that follows at the member from what it was just given. */
+  /** Drains the outbox: posts its messages, and reports records as durable and commits as applied, until nothing is left. */
   #finish(member: Member): void {
     const { core } = member;
     const out = this.#out;
@@ -143,7 +143,7 @@ class CoreCluster {
   }
 }
 
-/** Entries committed on all three members per second, `batch` proposals a round. */
+/** Entries that the leader commits per second, with `batch` proposals a round. All three members store them. */
 export function benchCore(Core: typeof RaftCore | typeof PaxosCore, batch: number, seconds: number): number {
   const cluster = new CoreCluster(Core);
   cluster.elect();

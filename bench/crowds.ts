@@ -155,7 +155,7 @@ async function watches(host: Host, size: number, writes: () => Promise<number>):
     for await (const { key } of map.watch(`quiet/${at}/`, { from, signal: over.signal }))
       throw new Error(`nobody writes ${key}`);
   });
-  // The agent serves watches in their order.
+  // The agent serves watches in their order, so this one gets its first change after the others have caught up.
   const caughtUp = await secondsOf(async () => {
     for await (const _ of map.watch("other", { from })) break;
   });

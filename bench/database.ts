@@ -2,7 +2,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import pg from "pg";
 import PgBoss from "pg-boss";
 import { connect, type Log, type StandardState } from "../dist/index.js";
@@ -14,7 +13,7 @@ import type { Turns } from "./contender.ts";
 import { startEtcd } from "./etcd.ts";
 import { type PostgresServer, startPostgres } from "./postgres.ts";
 import { endProcess } from "./processes.ts";
-import { startQuorate } from "./quorate.ts";
+import { program, startQuorate } from "./quorate.ts";
 import { median } from "./report.ts";
 
 type Row = Record<string, string | number>;
@@ -22,7 +21,6 @@ type Calls = Partial<
   Record<"writes" | "locks" | "tasks", (caller: number, number: number) => Promise<unknown>>
 >;
 
-const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 const text = "x".repeat(254);
 const call = { timeoutMs: 60_000 };
 
@@ -60,7 +58,7 @@ export async function benchDatabase(
   }
 }
 
-/** Resolves once it is active, or stands by. Adds its stop to `ends`. */
+/** Resolves once the replica is active or on standby. Adds a function that stops it to `ends`. */
 export async function startReplica(url: string, ends: (() => Promise<unknown>)[]): Promise<ChildProcess> {
   const child = spawn(process.execPath, [program, "agent", "--data", url], {
     stdio: ["ignore", "pipe", "ignore"],
@@ -100,7 +98,7 @@ async function unbatched(postgres: PostgresServer, ends: (() => Promise<unknown>
   };
 }
 
-/** Each caller has a connection of its own, and statements are prepared. */
+/** For SQL and advisory locks, each caller has its own connection, and statements are prepared. pg-boss has a pool of 20. */
 async function theirs(
   postgres: PostgresServer,
   ends: (() => Promise<unknown>)[],
@@ -182,7 +180,7 @@ async function inTurns(
         const { perSecond } = await runClosedLoop({ callers, seconds, call: each });
         rates.get(name)!.push(perSecond);
       }
-      // Of neighbouring turns, because the machine's speed drifts.
+      // We compare neighbouring turns, because the machine's speed drifts.
       const gain = rates
         .get("a transaction each")!
         .map((rate, turn) => rates.get("in Postgres")![turn]! / rate);

@@ -1,5 +1,5 @@
 /**
- * The peer: three `etcd` members on loopback with their defaults (fsync on), as Debian's package `etcd-server` has them.
+ * The system that we compare with: three `etcd` members on loopback with their defaults (fsync on), as Debian's package `etcd-server` has them.
  * The load speaks gRPC with the few messages it needs encoded by hand, so that the client costs little.
  */
 import { execFileSync, spawn } from "node:child_process";
@@ -23,7 +23,7 @@ export function etcdVersion(): string | undefined {
 
 export interface EtcdCluster {
   readonly endpoints: readonly string[];
-  /** For a data folder in it. */
+  /** The value of `--data` for a data folder in this etcd. */
   readonly url: string;
   readonly pids: readonly number[];
   /** The member that leads, as a position in `endpoints`. */

@@ -20,7 +20,7 @@ export async function benchFailover(
     await group.ready();
     for (let kill = 0; kill < kills; kill++) {
       const leader = await cluster.whole();
-      // The client is where the leader is, as one that is in use.
+      // This write connects the client to the leader, as a busy client would be.
       await group.state.map.put("probe", kill, { timeoutMs: 20_000 });
       process.kill(cluster.pids[leader]!, signal);
       const killedAt = performance.now();

@@ -4,7 +4,7 @@ import type { CrashDetection, UpdateSpread } from "../src/simulator/fleet/test-m
 import type { Loss, Size } from "./gossip-reference.ts";
 import { lineChart, type Chart, type Curve } from "./line-chart.ts";
 
-/** All that was measured in fleets of one kind. */
+/** All runs with one fleet size and loss rate. */
 export interface Measured<Kind> {
   readonly size: Size;
   readonly loss: Loss;
@@ -47,7 +47,7 @@ function draw(name: string, chart: Chart): void {
   writeFileSync(new URL(name, folder), lineChart(chart));
 }
 
-/** Through the instants by which each hundredth had heard it, in the mean of all runs. */
+/** The cumulative distribution of these times, pooled over all runs, with a point for each percentile. */
 function curveOf({ size, loss }: Measured<unknown>, runs: readonly (readonly number[])[]): Curve {
   const heardMs = Float64Array.from(runs.flat()).sort();
   const points = Array.from({ length: 101 }, (_, percent) => {

@@ -68,7 +68,7 @@ export const references: Readonly<Record<Size, Reference>> = {
   },
 };
 
-/** By how much ours may differ. */
+/** The share by which our figures may differ from the reference. */
 const goals: Readonly<Record<Size, number>> = { 128: 0.05, 1000: 0.05, 10000: 0.1 };
 
 /** Ours, the reference and the difference; with a star where that is above the goal for fleets of this size. */

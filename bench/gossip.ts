@@ -57,7 +57,7 @@ const titles = {
   news: "News, by rumours alone: seconds until so many know. Ours / reference",
   crashes: "One agent crashes: seconds since then, medians. Ours / reference",
   overload:
-    "128 agents, some of them overloaded: how often any took one for dead that was well, in two minutes",
+    "128 agents, some of them overloaded: how often an agent declared a healthy one dead, in two minutes",
   budget: "Ten thousand agents in one process, for 60 simulated seconds",
 };
 
@@ -104,7 +104,7 @@ function measureNews(size: Size, loss: Loss, part: number, progress: Progress): 
   return { size, loss, all };
 }
 
-/** Each fleet loses a few, one after the other. */
+/** How many fleets we simulate, and how many agents crash in each, one after the other. */
 const crashCounts: Readonly<Record<Size, { readonly fleets: number; readonly crashes: number }>> = {
   128: { fleets: 400, crashes: 1 },
   1000: { fleets: 4, crashes: 40 },
@@ -118,7 +118,7 @@ function measureCrashes(size: Size, loss: Loss, part: number, progress: Progress
   for (let seed = 1; seed <= fleets; seed++) {
     if ((seed - 1) % Math.ceil(fleets / 4) === 0)
       progress(`gossip: crashes, ${size} agents, ${seed}/${fleets}`);
-    // The last one crashes among so many. With fewer of them, news are told less often (`sendsMax`).
+    // The fleet still has `size` agents at the last crash. A smaller one would retransmit each update less often (`sendsMax`).
     const count = size + counts.crashes - 1;
     all.push(...crashes({ seed, count, loss, encoded: 0, timings }, counts.crashes));
   }
@@ -142,7 +142,7 @@ function measureOverload(runs: number, progress: Progress): Row[] {
       overloaded: slowCount,
       "plain SWIM": plain.toFixed(1),
       ours: lifeguard.toFixed(1),
-      // Of so few as ours the ratio says no more than that.
+      // We have so few false failures that a larger ratio would be noise.
       "times fewer": plain > 1000 * lifeguard ? "> 1,000" : Math.round(plain / lifeguard),
     };
   });
@@ -178,7 +178,7 @@ function measureBudget(progress: Progress): { readonly row: Row; readonly isOver
   return { row, isOver };
 }
 
-// ── how it is told ──
+// ── the tables ──
 
 function newsRow({ size, loss, all }: Measured<UpdateSpread>): Row {
   const [half, most, last] = references[size].news[loss];

@@ -95,7 +95,7 @@ export class GrpcConnection {
     return block;
   }
 
-  /** All that one turn of the loop writes leaves together. */
+  /** Joins all frames of one turn of the event loop into one write. */
   #push(...parts: Buffer[]): void {
     this.#waiting.push(...parts);
     if (this.#flushing) return;

@@ -29,7 +29,7 @@ export interface IdleAgentOptions {
 export interface IdleResult {
   /** From the start of the last agent until every member of every group sleeps. */
   readonly secondsToSleep: number;
-  /** All agents together, of one core. */
+  /** The sum of all agents, in percent of one core. */
   readonly cpuPercent: number;
   readonly residentMegabytesMax: number;
   readonly firstWriteMs: number;
@@ -45,7 +45,7 @@ interface Count {
 const ids = ["a", "b", "c", "d"];
 const script = fileURLToPath(new URL("idle-agent.mjs", import.meta.url));
 const secondsToSleepMax = 120;
-/** The engine compiles for a while what the start has made busy. */
+/** V8 goes on optimizing the start's hot code for a while, which must not count as idle cost. */
 const secondsToSettle = 10;
 const writes = 20;
 
@@ -95,7 +95,7 @@ export async function benchIdle(
   }
 }
 
-/** Every fifth group is on all agents, the others leave one out, each another. */
+/** Every fifth group is on all agents. The others leave out each agent in turn. */
 function groupOf(at: number): IdleGroup {
   const without = ids[at % (ids.length + 1)];
   return { name: `group-${at + 1}`, members: ids.filter((id) => id !== without) };
@@ -137,7 +137,7 @@ async function told(agent: ChildProcess): Promise<unknown> {
   });
 }
 
-/** Through one client, whose connection is there already. */
+/** All writes go through one client, which connects before we measure. */
 async function writeLatencies(
   agents: readonly string[],
   groups: readonly IdleGroup[],

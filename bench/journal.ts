@@ -18,10 +18,9 @@ import { Journal } from "../dist/journal/index.js";
 import { NodeDisk, checksum } from "../dist/runtime/index.js";
 
 export interface JournalResult {
-  readonly batch: number;
   readonly recordsPerSecond: number;
   readonly bareRecordsPerSecond: number;
-  /** Ours as a part of the bare loop's. */
+  /** The journal's rate divided by the bare loop's. */
   readonly ofBare: number;
 }
 
@@ -38,7 +37,7 @@ export async function benchJournal(
     const bareRecordsPerSecond = await bareLoop(join(folder, "bare"), batch, seconds);
     mkdirSync(join(folder, "journal"));
     const recordsPerSecond = await journalLoop(join(folder, "journal"), batch, seconds);
-    return { batch, recordsPerSecond, bareRecordsPerSecond, ofBare: recordsPerSecond / bareRecordsPerSecond };
+    return { recordsPerSecond, bareRecordsPerSecond, ofBare: recordsPerSecond / bareRecordsPerSecond };
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -1,7 +1,7 @@
 /**
  * One follower is away while three agents are written to as fast as they can, for so long that the leader no longer keeps the
  * log for it: what writers notice before, meanwhile, while it catches up, and after; what it takes to catch up; and what
- * that costs in memory and on the disk. It ends only where the follower has the leader's state.
+ * that costs in memory and on the disk. The run fails unless the follower ends with the leader's state.
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { readProcessCost } from "./processes.ts";
 import { type QuorateCluster, startQuorate } from "./quorate.ts";
 import { median } from "./report.ts";
 
-/** `stopped`: by SIGSTOP, and it goes on with all that it was in the middle of. `killed`: by `kill -9`. */
+/** `stopped`: by SIGSTOP, so it keeps its memory and resumes its work. `killed`: by `kill -9`. */
 export type Absence = "stopped" | "killed";
 
 const phases = ["before", "away", "catching up", "after"] as const;
@@ -38,7 +38,7 @@ export interface LaggardResult {
   readonly phases: readonly PhaseResult[];
   /** Written while it was away. */
   readonly missedMegabytes: number;
-  /** How many the follower got whole, as its log says. */
+  /** How many snapshots the follower received completely, according to its log file. */
   readonly snapshots: number;
   readonly stateMegabytes: number;
 }
@@ -49,7 +49,7 @@ const windowSeconds = 2;
 const windowsAround = 5;
 const megabyte = 1e6;
 const windowsMax = 300;
-/** The follower has caught up where no more are missing: a fraction of a second of this load. */
+/** The follower counts as caught up once it lacks fewer entries than this: a fraction of a second of this load. */
 const caughtUpEntries = 1000;
 
 interface Window {
@@ -126,7 +126,8 @@ export async function benchLaggard(
 }
 
 async function runWithin(count: number, run: () => Promise<void>): Promise<void> {
-  if (count >= windowsMax) throw new Error("the follower did not catch up while there was load");
+  if (count >= windowsMax)
+    throw new Error("the follower never needed a snapshot, or did not catch up under load");
   await run();
 }
 
@@ -159,7 +160,7 @@ async function leaderOf(cluster: QuorateCluster, away?: number): Promise<GroupSt
   }
 }
 
-/** All three agents in the same state, once nobody writes. */
+/** Waits until all agents have applied the same index. Throws if their states differ. */
 async function untilEqual(cluster: QuorateCluster): Promise<void> {
   for (let attempt = 0; attempt < 200; attempt++) {
     const statuses = await Promise.all(cluster.addresses.map(async (_, agent) => statusOf(cluster, agent)));
@@ -169,10 +170,10 @@ async function untilEqual(cluster: QuorateCluster): Promise<void> {
     }
     await sleep(100);
   }
-  throw new Error("the agents do not come to the same index");
+  throw new Error("the agents did not reach the same applied index");
 }
 
-/** The most of memory and disk until the returned function is called. */
+/** Samples until the returned function is called, which gives the peaks: leader's memory, follower's memory, leader's disk. */
 function sampleDuring(cluster: QuorateCluster, leader: number, follower: number): () => readonly number[] {
   const most = [0, 0, 0];
   const sample = (): void => {

@@ -1,6 +1,6 @@
 /**
- * How fast agents in Node could be here at this minute: probes of the machine, not protocols (fixed leader, normal case only), one like
- * Raft and one like PBFT. They are no part of the project; where their files are absent, their columns stay empty.
+ * Probes estimate how fast agents in Node could be on this machine now. They are skeletons of Raft and PBFT, with a fixed leader and
+ * no fault handling. They are no part of the project; where their files are absent, their columns stay empty.
  */
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -24,7 +24,7 @@ export function hasProbe(probe: Probe): boolean {
   return existsSync(fileOf(probe));
 }
 
-/** `isDurable`: each waits for its disk. */
+/** `isDurable`: the probe's members sync before they answer. */
 export async function measureLimit(
   probe: Probe,
   parentFolder: string,
@@ -41,9 +41,7 @@ export async function measureLimit(
     const args = [fileOf(probe), ...sync[probe], `secs=${seconds}`, `clients=${callers}`, "repeats=1"];
     const output = await new Promise<string>((resolve, reject) => {
       execFile(process.execPath, args, { env: { ...process.env, LIMIT_DATA: folder } }, (error, stdout) =>
-        error === null
-          ? resolve(stdout)
-          : reject(new Error("The probe of the disk failed.", { cause: error })),
+        error === null ? resolve(stdout) : reject(new Error(`The ${probe} probe failed.`, { cause: error })),
       );
     });
     const line = output.split("\n").find((text) => text.startsWith("{"));

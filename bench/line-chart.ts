@@ -13,13 +13,13 @@ export interface Chart {
   readonly xLabel: string;
   /** The last one is the right edge. */
   readonly xTicks: readonly number[];
-  /** Shares, drawn as percentages from 0 to 1. */
+  /** Their y values are shares from 0 to 1, which we label as percentages. */
   readonly curves: readonly Curve[];
 }
 
 const [width, height] = [720, 380];
 const plot = { left: 52, right: 700, top: 70, bottom: 330 };
-/** As far from white as from black. */
+/** A middle grey, readable on white and on black. */
 const textColor = "#797c80";
 const gridColor = "#797c8055";
 
@@ -61,7 +61,7 @@ export function lineChart({ title, xLabel, xTicks, curves }: Chart): string {
 const dashes = ' stroke-dasharray="6 4"';
 const keysPerColumn = 2;
 
-/** What the curve stands for, above the plot. */
+/** The curve's entry in the legend, above the plot. */
 function key({ name, color, isDashed }: Curve, place: number): string {
   const x = plot.left + Math.floor(place / keysPerColumn) * 216;
   const y = 40 + (place % keysPerColumn) * 18;

@@ -18,7 +18,7 @@ export interface LoadRequest {
   readonly target: {
     readonly kind: "quorate" | "etcd" | "redis";
     readonly endpoints: readonly string[];
-    /** A file, where it takes any. */
+    /** The client's key file, if the agents use TLS. */
     readonly keys?: string | undefined;
   };
   readonly workload: Workload;
@@ -28,21 +28,21 @@ export interface LoadRequest {
   readonly valueBytes?: number;
   /** 16 by default. */
   readonly keysPerCaller?: number;
-  /** Of the same load before we measure; at most 0.5 by default. */
+  /** How long the same load runs before we measure; at most 0.5 by default. */
   readonly leadInSeconds?: number;
 }
 
-/** Both get the same keys and values, and the same number of keys. */
+/** Every kind of server gets the same keys and values. */
 const usual = { valueBytes: 256, keysPerCaller: 16 } as const;
 const etcdConnectionsPerEndpoint = 4;
-/** Many callers and one take different ways through a server, and one caller takes long to warm it. */
+/** Many callers and a single one run different code in a server, so we warm up both. A single caller needs seconds for that. */
 const warmUps = [
   { callers: 64, seconds: 10 },
   { callers: 1, seconds: 5 },
 ] as const;
 
 export interface Target {
-  /** `text` is what the JSON of the value holds. */
+  /** `text` is two bytes shorter than the value, because JSON adds quotes. */
   put(caller: number, key: string, text: string): Promise<unknown>;
   get(caller: number, key: string): Promise<unknown>;
   lock(caller: number, name: string): Promise<unknown>;

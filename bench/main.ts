@@ -1,7 +1,7 @@
-/** `npm run bench`: what is fast here and now, always beside the peer and the probe, in ratios. */
+/** `npm run bench`: measures Quorate on this machine, where possible as a ratio to another system or to a probe (`limit.ts`). */
 import { Command, Option } from "commander";
 import { chmodSync, existsSync } from "node:fs";
-import { cpus, tmpdir } from "node:os";
+import { availableParallelism, cpus, tmpdir } from "node:os";
 import { counted } from "../src/platform/numbers.ts";
 import { benchByzantine } from "./byzantine.ts";
 import { benchCoding } from "./coding.ts";
@@ -55,9 +55,9 @@ const partsToMeasure = {
   takeovers: "the time until a standby serves a data folder in Postgres or etcd, with up to 100 MB of state",
   profile: "one lock of one caller with one agent, step by step, in microseconds",
   crowds:
-    "waiters for one lease, handles, large values and watches, each at a size and at ten times that size",
+    "waiters for one lease or gate, handles, large values and watches, each at a size and at ten times that size",
   http: "writes and reads by HTTP, beside etcd's JSON gateway; needs etcd and wrk",
-  coding: "an MCP tool call, the start of `quorate mcp`, and hooks, each beside the least that it could take",
+  coding: "an MCP tool call, the start of `quorate mcp`, and hooks, each beside a baseline",
   restart: "the start of `quorate get` beside Node's own, and of an agent with a million keys",
   failover:
     "the leader is killed or frozen, --kills times each: median and worst time to the next acknowledged write",
@@ -134,7 +134,7 @@ async function run(chosen: readonly Part[], folder: string, options: Options): P
 
 type Measure = (folder: string, options: Options) => string | Promise<string>;
 
-/** What gives the tables of each part, one after the other. */
+/** Each part runs these functions in order, and prints their tables. */
 const measures: Readonly<Record<Part, readonly Measure[]>> = {
   core: [(_, options) => core(options)],
   journal: [journal],
@@ -234,18 +234,18 @@ async function journal(folder: string, options: Options): Promise<string> {
   );
 }
 
-/** Enough for half a minute: until a process has compiled what it runs, which takes it seven seconds, it plays a third as fast. */
+/** Enough seeds for half a minute: a process runs at a third of its speed for the seven seconds that V8 takes to optimize it. */
 const simulatedSeeds = { light: 60, swarm: 200 } as const;
 
 async function simulator(): Promise<string> {
   const rows = [];
   for (const load of Object.keys(simulatedLoads) as (keyof typeof simulatedLoads)[]) {
     progress(`simulator: ${load}`);
-    const { perSecond } = await benchSimulator(load, simulatedSeeds[load]);
+    const perSecond = await benchSimulator(load, simulatedSeeds[load]);
     rows.push({ load, runs: simulatedSeeds[load], "simulated s/s": Math.round(perSecond) });
   }
   results["simulator"] = rows;
-  return table(`Simulated clusters of five agents, ${cpus().length} processes`, rows);
+  return table(`Simulated clusters of five agents, ${availableParallelism()} processes`, rows);
 }
 
 const workloads: Readonly<Record<Workload, string>> = {
@@ -257,8 +257,8 @@ const workloads: Readonly<Record<Workload, string>> = {
 };
 
 /**
- * Ours, the peer and the probe in turns, a few seconds each: so all three see the same minute of the machine. A ratio is that of
- * neighbours; the median of them counts.
+ * Quorate, etcd and the probe take turns of a few seconds, because the machine's speed drifts. We take a ratio in each
+ * round, and report their median.
  */
 async function cluster(folder: string, workload: Workload, options: Options): Promise<string> {
   progress(`${workload}: three agents start`);
@@ -278,7 +278,7 @@ async function cluster(folder: string, workload: Workload, options: Options): Pr
         repeat % 2 === 1 ? await peer?.measure(workload, callers, options.seconds) : undefined;
       const mine = await ours.measure(workload, callers, options.seconds);
       const theirs = theirsFirst ?? (await peer?.measure(workload, callers, options.seconds));
-      // It knows writes and reads only.
+      // The probe only writes. For reads, we compare with its writes without a sync.
       const hasLimit = hasProbe("raft") && (workload === "put" || workload === "get");
       const limit = hasLimit
         ? await measureLimit("raft", folder, callers, options.seconds, workload === "put")
@@ -436,7 +436,7 @@ async function rolling(folder: string, options: Options): Promise<string> {
   return table("The longest wait of a client that decides one number after the other", rows);
 }
 
-/** Long enough for the clock ticks in which the system counts CPU time. */
+/** Linux counts CPU time in ticks of 10 ms, so an idle agent needs a long measurement. */
 const idleSecondsMin = 20;
 
 async function idle(folder: string, options: Options): Promise<string> {

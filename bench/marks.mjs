@@ -6,7 +6,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { Socket } from "node:net";
 
-/** Name and microseconds, in turns. @type {(string | number)[]} */
+/** A flat list of pairs: a name, then its time in microseconds. @type {(string | number)[]} */
 export const marks = [];
 
 /** @param {string} name */

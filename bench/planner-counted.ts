@@ -1,4 +1,4 @@
-/** Agents count nothing that they send. So these run in this process, on real sockets and disks, and we count for them. */
+/** Agents have no message counters. So these run in this process, on real sockets and disks, and we count their messages. */
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
@@ -14,13 +14,13 @@ export interface CountedAgents extends AsyncDisposable {
   readonly addresses: readonly string[];
   /** Set it while a linearizable read is on its way. */
   isReading: boolean;
-  /** Of the log, for each of `count` decisions. No call overlaps with another. */
+  /** The log's messages per decision, as the mean of `count`. No call overlaps with another. */
   messages(count: number, calls: (number: number) => readonly (() => Promise<unknown>)[]): Promise<number>;
-  /** Datagrams with news, for each of `count` values. */
+  /** Datagrams with news per written value, as the mean of `count`. */
   rumours(count: number, write: (value: number) => Promise<unknown>): Promise<number>;
 }
 
-/** These open sessions, and wait for a leader or for the fleet to meet. */
+/** We don't count the first rounds: they open sessions, and wait for a leader or for the fleet to meet. */
 const uncounted = 3;
 
 export async function startCounted(

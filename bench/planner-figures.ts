@@ -11,7 +11,7 @@ export type Steps<Call> = readonly (readonly Call[])[];
 
 export type Opinions = "voting" | "attestation";
 
-/** It takes 4 of 5. */
+/** With these figures, the planner asks for 4 yeses of 5. */
 export const judgement: Judgement = { wrong: 3, missed: 1, voters: 5, errorRate: 0.2, together: 0.3 };
 
 export function planned(stakes: Partial<Stakes>, measured: Measured): PlanChoice {
@@ -36,7 +36,7 @@ export function isOfDecision(kind: string, isReading: boolean): boolean {
   );
 }
 
-/** Who says yes to a proposal. Those with even numbers are good. One voter who errs makes the next more likely to (Pólya's urn). */
+/** Which voters say yes to a proposal. Proposals with even numbers are the good ones. One voter who errs makes the next more likely to (Pólya's urn). */
 export function drawYeses(proposal: number, prng: Prng): readonly boolean[] {
   const { voters, errorRate, together } = judgement;
   const errors: boolean[] = [];

@@ -86,7 +86,7 @@ class Trial {
     return compared;
   }
 
-  /** Times with the calls of each step at once, and messages with all calls apart. */
+  /** We time decisions with the calls of each step in parallel, and count messages with one call at a time. */
   *compare(choice: PlanChoice, count: number, decision: (number: number) => Steps<Call>): Script<Compared> {
     const [times, counted] = [[] as number[], Math.min(count, 100)];
     // Clients open their sessions.
@@ -208,7 +208,7 @@ export function simulatedOpinions(mechanism: Opinions, count: number): Compared 
   });
 }
 
-/** There, syncs are constant, delays exponential, and signatures free. */
+/** In the PBFT simulator, syncs are constant, delays exponential, and signatures free. */
 export function simulatedPbft(members: number, count: number): Compared {
   const group = new ByzantineGroup({ seed: 1, members, delayMicros: 500 });
   for (const name of group.names) group.syncMicros.set(name, 2000);
@@ -248,7 +248,7 @@ export function simulatedPbft(members: number, count: number): Compared {
   };
 }
 
-/** Until all agents have a value. */
+/** The times are those until all agents have a value. */
 export function simulatedGossip(agents: number, count: number): Compared {
   const timings = gossipProfiles.lan;
   let [messages, stale] = [0, 0];

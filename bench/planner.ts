@@ -1,7 +1,6 @@
 /** What the planner predicts for each mechanism, beside the simulator and beside real agents on this machine. */
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { connect, type Host } from "../dist/index.js";
 import { Prng } from "../src/core/prng.ts";
 import { gossipProfiles } from "../src/gossip/index.ts";
@@ -19,7 +18,7 @@ import {
   timesBeside,
 } from "./planner-figures.ts";
 import { simulatedGossip, simulatedLog, simulatedOpinions, simulatedPbft } from "./planner-simulated.ts";
-import { startQuorate } from "./quorate.ts";
+import { program, startQuorate } from "./quorate.ts";
 
 type Row = Record<string, string>;
 type Call = () => Promise<unknown>;
@@ -30,8 +29,6 @@ interface Twins {
   readonly inProcess: Clients;
   readonly counted: CountedAgents;
 }
-
-const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 
 export function benchPlannerSimulated(progress: (line: string) => void): Row[] {
   const trials = {
@@ -156,7 +153,7 @@ async function gossip({ processes, inProcess, counted }: Twins): Promise<Compare
   };
 }
 
-/** Times with all answers at once, and messages with all answers apart. */
+/** We time decisions with all voters answering at once, and count messages with one answering at a time. */
 async function opinions({ processes, inProcess, counted }: Twins, mechanism: Opinions): Promise<Compared> {
   const stakes = { judgement, proof: mechanism === "attestation" };
   const choice = planned(stakes, processes.measure());
@@ -207,7 +204,7 @@ async function jury(clients: Clients, mechanism: Opinions, yeses: number, counte
   return { decision: mechanism === "voting" ? vote : attest, passed };
 }
 
-/** Of reads at every agent right after a write at one, in percent. */
+/** Reads at every agent right after a write at one. Resolves to the percentage of stale reads. */
 async function staleShare<At>(
   agents: readonly At[],
   write: (to: At, value: number) => Promise<unknown>,

@@ -8,7 +8,7 @@ import pg from "pg";
 import { endProcess, freePort } from "./processes.ts";
 
 const versions = "/usr/lib/postgresql";
-/** Neither runs as root. */
+/** Postgres and PgBouncer refuse to run as root. */
 const asUser = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
 
 /** The folder of its programs; undefined if it is not installed. */
@@ -102,7 +102,7 @@ async function queryAt<Row extends object>(url: string, text: string): Promise<R
   }
 }
 
-/** Waits for two minutes, because Postgres syncs each of its thousands of files after a crash. */
+/** Waits for up to two minutes, because Postgres syncs each of its thousands of files after a crash. */
 async function answering(url: string, child: ChildProcess): Promise<ChildProcess> {
   for (let attempt = 0; attempt < 2_400 && child.exitCode === null; attempt++) {
     if (await queryAt(url, "SELECT 1").catch(() => false)) return child;

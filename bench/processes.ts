@@ -28,7 +28,7 @@ export function readProcessCost(pid: number): ProcessCost | undefined {
   }
 }
 
-/** CPU in percent of one core and memory of several processes while `work` runs. */
+/** Each process's CPU while `work` runs, in percent of one core, and its resident memory at the end. */
 export async function costDuring<T>(
   pids: readonly number[],
   work: () => Promise<T>,

@@ -12,24 +12,23 @@ import type { HostedMechanism } from "../src/runtime/index.ts";
 import { agentCredentials } from "../src/net/tls/credentials.ts";
 import { endProcess } from "./processes.ts";
 
-const command = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
+/** The built `quorate` command. */
+export const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 
 export interface QuorateCluster {
   readonly ids: readonly string[];
   readonly addresses: readonly string[];
-  /** A client's, where they have any. */
+  /** The key file for clients; undefined without TLS. */
   readonly keys: string | undefined;
-  /** As of now: an agent that was started again has another one. */
+  /** The current ones: a restarted agent has a new pid. */
   readonly pids: readonly number[];
   /** Of each agent: where its data is, and its log. */
   readonly folders: readonly string[];
   readonly logs: readonly string[];
-  /** The agent that leads, as a position in `addresses`; undefined where none does, or not all of them answer. */
-  leader(): number | undefined;
-  /** Waits until all answer and one leads; gives that one. */
+  /** Waits until all agents answer and one leads. Resolves to its position in `addresses`. */
   whole(): Promise<number>;
   kill(agent: number): void;
-  /** In good order by default; resolves once it is gone. */
+  /** Sends SIGTERM by default. Resolves once the agent has exited. */
   end(agent: number, signal?: NodeJS.Signals): Promise<void>;
   restart(agent: number): void;
   stop(): Promise<void>;
@@ -51,7 +50,7 @@ function spawnAgent(
   const log = openSync(logFile, "a");
   const child = spawn(
     process.execPath,
-    [...agentNodeFlags, ...nodeFlags, command, "agent", "--data", data, ...flags],
+    [...agentNodeFlags, ...nodeFlags, program, "agent", "--data", data, ...flags],
     {
       stdio: ["ignore", log, log],
     },
@@ -124,7 +123,7 @@ export async function startQuorate(
         // Too few answer yet.
         if (attempt >= attemptsMax) throw error;
       }
-      if (attempt >= attemptsMax) throw new Error("the agents did not find together");
+      if (attempt >= attemptsMax) throw new Error("not all agents answer, or none leads");
     }
   };
   const stop = async (): Promise<void> => {
@@ -146,7 +145,6 @@ export async function startQuorate(
     },
     folders: places.map(({ dataFolder }) => dataFolder),
     logs: places.map(({ logFile }) => logFile),
-    leader,
     whole,
     kill: (agent) => void children[agent]?.kill("SIGKILL"),
     end: async (agent, signal = "SIGTERM") => {
@@ -162,7 +160,7 @@ export async function startQuorate(
 
 function run(args: readonly string[]): unknown {
   return JSON.parse(
-    execFileSync(process.execPath, [command, ...args], {
+    execFileSync(process.execPath, [program, ...args], {
       encoding: "utf8",
       stdio: ["ignore", "pipe", "ignore"],
     }),

@@ -1,4 +1,4 @@
-/** The peer for one machine: Debian's `redis-server` on loopback, with a log that is synced before each answer, or not at all. */
+/** What we compare a single agent with: Debian's `redis-server` on loopback, with a log that is synced before each answer, or not at all. */
 import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,14 +1,12 @@
 /** What people feel: a command's start, and the restart of an agent with a large state. */
 import { execFileSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 
 import { connect } from "../dist/index.js";
 import type { Turns } from "./contender.ts";
 import { readProcessCost } from "./processes.ts";
-import { startQuorate } from "./quorate.ts";
+import { program, startQuorate } from "./quorate.ts";
 import { median } from "./report.ts";
 
-const command = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 const [keys, callers] = [1_000_000, 500];
 const value = "x".repeat(218);
 const patient = { timeoutMs: 120_000 };
@@ -42,10 +40,10 @@ export async function benchRestart(
       }
       return { cpuMs: Math.round(median(cpu)), stopMsMax };
     };
-    // In this order: the first stop in good order takes a snapshot, which leaves no log to replay.
+    // In this order: the first graceful stop takes a snapshot, which leaves no log to replay.
     const killed = await restarts("SIGKILL");
     const stopped = await restarts("SIGTERM");
-    const get = [command, "get", "key/1", "--agent", cluster.addresses[0]!];
+    const get = [program, "get", "key/1", "--agent", cluster.addresses[0]!];
     const turns = Array.from({ length: 21 }, () => ({
       node: msOf(["-e", ""]),
       get: msOf(get),

@@ -18,7 +18,7 @@ export type RestartKind = (typeof restartKinds)[number];
 /** The longest pauses between two answers, in milliseconds, one of each kind per round. */
 export type Gaps = Readonly<Record<RestartKind, number[]>>;
 
-/** From the signal until the others have gone on for so long without it. */
+/** An agent stays down for at least this long before we restart it. */
 const awayMs = 600;
 const attemptsMax = 200;
 
@@ -60,7 +60,7 @@ export async function benchRolling(
   }
 }
 
-/** Waits until each agent answers from its own copy what was decided last; a command to ask them would take their time. */
+/** Proposes through each agent, and resolves to the leader that all name. Starting `quorate status` would take CPU from the agents. */
 async function leaderOnceWhole(cluster: QuorateCluster): Promise<number> {
   const leaders = new Set<string | undefined>();
   for (const address of cluster.addresses) {
@@ -72,11 +72,11 @@ async function leaderOnceWhole(cluster: QuorateCluster): Promise<number> {
     await host.close();
   }
   const [leader = ""] = leaders;
-  // In the middle of a change of leaders they do not say the same.
+  // During a change of leader, the agents may name different ones.
   return leaders.size === 1 ? cluster.ids.indexOf(leader) : leaderOnceWhole(cluster);
 }
 
-/** It may only just have been started. */
+/** Retries, because a restarted agent may not listen yet. */
 async function connected(address: string): Promise<Host> {
   for (let attempt = 1; ; attempt++) {
     try {

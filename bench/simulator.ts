@@ -1,10 +1,9 @@
-/** How much faster than time whole clusters are simulated: `quorate sim` with a process for each processor, as in a hunt. */
+/** How much faster than real time whole clusters are simulated: `quorate sim` with a process for each processor, as in a hunt. */
 import { execFile } from "node:child_process";
 import { availableParallelism } from "node:os";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
+import { program } from "./quorate.ts";
 
 /** `light`: no faults, ten commands a second. `swarm`: what a hunt plays. */
 export const simulatedLoads = {
@@ -12,17 +11,8 @@ export const simulatedLoads = {
   swarm: ["--seconds", "20"],
 } as const;
 
-export interface SimulatorSpeed {
-  readonly simulatedSeconds: number;
-  /** Simulated, in one of ours. */
-  readonly perSecond: number;
-}
-
-/** Five agents, always from the same seeds on. */
-export async function benchSimulator(
-  load: keyof typeof simulatedLoads,
-  seeds: number,
-): Promise<SimulatorSpeed> {
+/** Resolves to simulated seconds per real second, with five agents and always the same seeds. */
+export async function benchSimulator(load: keyof typeof simulatedLoads, seeds: number): Promise<number> {
   const workers = String(availableParallelism());
   const args = ["--agents", "5", "--first", "1", "--seeds", String(seeds), "--workers", workers, "--json"];
   const { stdout } = await promisify(execFile)(
@@ -34,6 +24,5 @@ export async function benchSimulator(
     readonly counts: { readonly simulatedSeconds: number };
     readonly milliseconds: number;
   };
-  const { simulatedSeconds } = counts;
-  return { simulatedSeconds, perSecond: (simulatedSeconds * 1000) / milliseconds };
+  return (counts.simulatedSeconds * 1000) / milliseconds;
 }

@@ -24,7 +24,7 @@ const startedAt = new Date();
 const root = fileURLToPath(new URL("..", import.meta.url));
 process.chdir(root);
 
-/** Its time is that at which the last build without errors began. The compiler's own files don't tell: it may have run without this script. */
+/** This file's modification time is the start of the last successful build. The compiler's files can't tell: it may have run without this script. */
 const stamp = "dist/.built";
 if (!process.argv.includes("--clean") && isUpToDate()) process.exit(0);
 

@@ -1,7 +1,7 @@
 /**
  * Decides which modules of the build share a file. Left alone, Rolldown tells all entry points and commands apart, and an agent loads 90
- * files at a millisecond each. We put modules into one chunk if the same uses load them. A module's imports have at least its uses, so
- * chunks form no cycle.
+ * files at a millisecond each. A *use* is a set of entry points that a program loads together. We put modules into one chunk if the
+ * same uses load them. Every use that loads a module also loads its imports, so chunks form no cycle.
  */
 import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 /** @typedef {Map<string, number>} UsesOf For each module and package, one bit for each use that loads it. */
 
 /**
- * These uses load nothing in vain, and neither does all pure code together: that keeps Node out of the code for browsers. `cli/main`
+ * These uses must load no module that they don't need. The same holds for all pure entry points together, which keeps Node out of the code for browsers. `cli/main`
  * checks Node's version before it loads code that an old Node can't run.
  */
 const exactUses = [["raft/index"], ["browser/index"], ["cli/main"]];
@@ -27,7 +27,7 @@ const commonUses = [
 ];
 /** A program that others bundle as CommonJS can't load commander, so the HTTP API must share no file with the commands. */
 const httpUse = ["http/server"];
-/** Below this many characters of code, a file of its own costs more than loading the code in vain. */
+/** Below this many characters of code, a file of its own costs more than loading the code where it is not needed. */
 const smallSize = 16_000;
 
 /** @param {readonly string[]} entryPoints @returns {import("rolldown").CodeSplittingNameFunction} */
@@ -66,8 +66,8 @@ function chunkNames(exact, context) {
 }
 
 /**
- * Adds each small chunk to the one with the fewest further uses. These must load all its imports already, so that they get nothing else.
- * @param {UsesOf} usesOf @param {number} exact The bits of the uses that must get nothing. @param {Context} context
+ * Merges each small chunk into the chunk that has all its uses and the fewest others. Those others must already load its imports, so that they gain no more code.
+ * @param {UsesOf} usesOf @param {number} exact The bits of the uses that must gain no code. @param {Context} context
  */
 function joinSmallChunks(usesOf, exact, context) {
   const sizeOf = (/** @type {string} */ id) => context.getModuleInfo(id)?.code?.length ?? 0;
@@ -98,7 +98,7 @@ function includes(uses, others) {
   return (uses & others) === others;
 }
 
-/** These modules, and all that they import at once. @param {readonly string[]} files @param {Context} context */
+/** These modules, and all that they import statically. @param {readonly string[]} files @param {Context} context */
 function loadedBy(files, context) {
   const found = new Set(files);
   for (const each of found)

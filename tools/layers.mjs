@@ -33,7 +33,7 @@ export const layers = /** @type {const} */ ([
   { name: "cli", pure: false, awaits: true },
 ]);
 
-/** Globals that pure folders may not use, with the reason. The compiler doesn't know the first group; lint finds both. */
+/** Globals that pure folders may not use, with the reason. Lint finds all of them; the compiler only those that are not part of ECMAScript. */
 export const bannedGlobals = [
   ...["setTimeout", "setInterval", "setImmediate", "queueMicrotask"].map((name) => ({
     name,

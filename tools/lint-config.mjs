@@ -92,7 +92,7 @@ function importRule(position, isTest) {
 
 function overrides() {
   const pure = layers.filter((layer) => layer.pure).map(({ name }) => `src/${name}/**/*.ts`);
-  const still = layers.filter((layer) => !layer.awaits).map(({ name }) => `src/${name}/**/*.ts`);
+  const synchronous = layers.filter((layer) => !layer.awaits).map(({ name }) => `src/${name}/**/*.ts`);
   const tests = ["**/*.test.ts"];
   return [
     {
@@ -105,7 +105,7 @@ function overrides() {
         ],
       },
     },
-    { files: still, excludeFiles: tests, rules: { "oxc/no-async-await": "error" } },
+    { files: synchronous, excludeFiles: tests, rules: { "oxc/no-async-await": "error" } },
     ...layers.map(({ name }, position) => ({
       files: [`src/${name}/**/*.ts`],
       rules: { "no-restricted-imports": importRule(position, false) },

@@ -26,7 +26,7 @@ import { whoDoesWhat } from "./who-does-what.js";
 
 const refreshMs = 1000;
 const hiddenRefreshMs = 10_000;
-/** The page tells the age of older data. */
+/** A banner says when the data was read, once it is older than this. */
 const currentMs = 5000;
 
 function page() {

@@ -8,7 +8,7 @@ import { html } from "./html.js";
 
 export const seconds = (/** @type {number} */ micros, digits = 3) => `${(micros / 1e6).toFixed(digits)} s`;
 
-/** Whether an agent's state changes in this line. @param {TraceLine} line */
+/** Whether this line is an event of one agent, other than a message or an applied entry. @param {TraceLine} line */
 export const isChange = (line) =>
   line.agent !== undefined && line["message"] === undefined && line.name !== "apply";
 

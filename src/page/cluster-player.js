@@ -12,7 +12,7 @@ export const mechanisms = /** @type {const} */ ({
 });
 /** We play ahead, to know when the messages on their way arrive. */
 const aheadMicros = 500_000;
-/** So that one frame stays short. */
+/** Limits the simulation's work in one frame, so that the page stays responsive. */
 const stepsPerFrame = 3000;
 /** How much of a story is simulated in advance. The rest is simulated while it plays. */
 const storyMicrosMax = 20_000_000;
@@ -79,7 +79,7 @@ export function act(command) {
   const text = player.screenings[0]?.storyWith(player.time, command);
   if (text === undefined) return;
   change({ text: text.includes(ownCaption) ? text : `${text}\n${ownCaption}` });
-  // The line begins within a millisecond.
+  // The new line begins within a millisecond, so skip past that to show its effect.
   Object.assign(player, { time: player.time + 2000, isPlaying: true });
 }
 

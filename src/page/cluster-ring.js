@@ -6,11 +6,11 @@ import { html } from "./html.js";
 /** @typedef {readonly [x: number, y: number]} Point */
 
 const size = 400;
-/** A message that is lost fades on its way, over this time. */
+/** A lost message is drawn for this long, and vanishes before it is half-way. */
 export const lostMicros = 20_000;
 const flightMicrosMax = 1_000_000;
 
-/** What a message is for. Each has a shape and a colour. @param {string} kind @param {string} mechanism */
+/** What a message is for, which decides its shape and colour. @param {string} kind @param {string} mechanism */
 export function purposeOf(kind, mechanism) {
   // Phase 1 of Paxos elects a leader. PBFT has a `prepare`, too, but for each batch.
   if (kind === "prepare" && mechanism === "paxos") return "election";

@@ -135,7 +135,7 @@ class Picture {
       this.#freeFrom.set(name, this.text("good", index.slice(-6), x - 3, this.y(name) + 16));
   }
 
-  /** The names and the times. */
+  /** Draws the axes: the agents' names on the left, and the times below. */
   frame() {
     this.box("card", [0, 0, left, this.height]);
     for (const name of this.names) this.text("text", name, 4, this.y(name) + 4);

@@ -16,7 +16,7 @@ export function waitingCount({ approvals, motions, doubts, dead }) {
 export function needsYou(overview) {
   const count = waitingCount(overview);
   const nothing = state.search === "" ? "Nothing waits for a person." : "Nothing fits your search.";
-  /** The gate of a link stands above all others. @param {Overview["doubts"]} gates */
+  /** Leaves out the gate that the link names, because it is shown first. @param {Overview["doubts"]} gates */
   const others = ({ rows, total }) => {
     const left = rows.filter(({ name }) => name !== overview.gate?.name);
     return { rows: left, total: total - rows.length + left.length };

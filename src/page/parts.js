@@ -12,7 +12,7 @@ export function visible(written) {
   );
 }
 
-/** A user's text, kept from changing the direction of ours. @param {string} written */
+/** Isolates a user's text, so that it can't change the writing direction of ours. @param {string} written */
 export function text(written) {
   return html`<bdi>${visible(written)}</bdi>`;
 }
@@ -38,7 +38,7 @@ export function exactly(value) {
   </dl>`;
 }
 
-/** By the agent's clock. */
+/** The current time, by the agent's clock. */
 export function nowMs() {
   return (state.overview?.timeMs ?? 0) + Date.now() - state.heardAtMs;
 }
@@ -84,7 +84,7 @@ export function list({ rows, total }, draw) {
 
 const rowsMax = 3200;
 
-/** For `pattern`: spaces pass `required`, and {@link field} trims them. */
+/** An input's `pattern`. `required` alone accepts spaces, which {@link field} would trim to nothing. */
 export const notBlank = ".*\\S.*";
 
 /** @param {FormData} form @param {string} name */

@@ -11,11 +11,11 @@
 const group = new URLSearchParams(location.search).get("group") ?? "main";
 /** Behind a proxy, each prefix may lead to another cluster. */
 const prefix = location.pathname.slice(0, -1);
-/** Not a cookie: those go to every port of this host, and so to other programs' servers. */
+/** The token's key in local storage. A cookie would go to every port of this host, and so to other programs' servers. */
 const tokenKey = `quorate token ${group}${prefix}`;
 const nameKey = "quorate name";
 const answerMsMax = 6000;
-/** Longer than a double tap, whose second half may land on the dialog's button. */
+/** A new dialog's yes button is disabled for this long: the second tap of a double tap may land on it. */
 const unarmedMs = 500;
 export const rowsAtFirst = 50;
 const storage = openStorage();
@@ -33,7 +33,7 @@ export const state = {
   /** The last question that has been open long enough to take a yes. */
   armed: /** @type {Question | undefined} */ (undefined),
   isSending: false,
-  /** Why the answer to the question failed. */
+  /** Why the confirmed action or the sign-in failed. */
   failure: "",
   search: "",
   rows: rowsAtFirst,
@@ -83,12 +83,12 @@ export function token() {
   return storage.getItem(tokenKey) ?? undefined;
 }
 
-/** All tabs of a browser share this. */
+/** The token, or else the typed name. All tabs of a browser share it, so another tab can change it. */
 function identity() {
   return token() ?? storage.getItem(nameKey);
 }
 
-/** The proven name, or else the one that the person has typed. Only an admin is taken at its word. */
+/** The proven name, or else the one that the person has typed. Only an admin may act under a typed name. */
 export function ownName() {
   const { name, role = "admin" } = state.overview?.me ?? {};
   return name ?? (role === "admin" ? (storage.getItem(nameKey) ?? undefined) : undefined);
@@ -126,9 +126,9 @@ async function request(path, query, bearer, body, attempt) {
   } catch {
     throw new Problem(0, "The agent did not answer. This may or may not have been done: look again.");
   }
-  // The agent calls a denial unknown, because the key may have been used before. We know that a first attempt's was not.
+  // The agent reports a denial's outcome as unknown, because an earlier request with this key may have succeeded. A first attempt has none before it.
   const outcome = answer["code"] === "DENIED" && attempt?.isFirst ? "notDone" : answer["outcome"];
-  // Hints are for programmers.
+  // We leave out the agent's hint, which is written for programmers.
   const doubt = body && outcome === "unknown" ? " It may or may not have been done: look again." : "";
   throw new Problem(Number(answer["status"]), String(answer["detail"]) + doubt, outcome);
 }
@@ -140,9 +140,9 @@ async function requestAsPerson(path, query, body, attempt) {
   return request(path, { ...query, ...(as && { as }) }, bearer, body, attempt);
 }
 
-/** Idempotency keys of the open dialog's commands whose outcome is unknown. Without them, a second yes would report our first as another person's. */
+/** Idempotency keys of the open dialog's commands whose outcome is unknown. Without them, a retry would mistake our first attempt for another person's answer. */
 const keys = /** @type {Map<string, string>} */ (new Map());
-/** Whom the open dialog asked. */
+/** The `identity` when the dialog opened. */
 let asked = identity();
 
 /** Sends a command about one thing. @param {string} kind @param {string | undefined} name @param {string} verb @param {object} body */
@@ -223,7 +223,7 @@ export async function signIn(name, code) {
   const answer = await request("login", {}, undefined, { name, code });
   const old = token();
   storage.setItem(tokenKey, String(answer["token"]));
-  // End the old token: a name has only a few, so it could push out that of another browser.
+  // Revoke the old token: a name has a limited number, so an unused one could displace another browser's.
   if (old !== undefined) await request("logout", {}, undefined, { token: old }).catch(() => {});
   history.replaceState(null, "", location.pathname + location.search);
   return `You are signed in as ${name}.`;

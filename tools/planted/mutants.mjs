@@ -33,12 +33,12 @@ const program = new Command("npm run mutants --")
   .option("--seed <number>", "seeds from this one on, instead of fresh ones", wholeNumber(0))
   .option("--workers <number>", "processes that play", wholeNumber(1), availableParallelism())
   .addOption(
-    new Option("--mechanism <name>", "whose clusters, where a bug is of both")
+    new Option("--mechanism <name>", "the mechanism to simulate, for bugs that both have")
       .choices(["raft", "paxos"])
       .default("raft"),
   )
   .option("--write", "put what was found into docs/track-record.md")
-  .option("--missing", "only those of which that has no seed yet")
+  .option("--missing", "only bugs for which docs/track-record.md has no seed yet")
   .option("--json", "the same as one JSON text, and nothing else, on standard output")
   .addHelpText(
     "after",
@@ -71,12 +71,12 @@ function say(line) {
   if (!options.json) console.log(line);
 }
 
-const sound = await swarmProgram(undefined);
+const original = await swarmProgram(undefined);
 
 /** Whether the seed also fails without the planted bug, which means that we have found a real one. @param {number} seed @param {"raft" | "paxos" | "pbft" | "gossip"} mechanism */
 async function failsAnyway(seed, mechanism) {
   const { signal } = interrupted;
-  const found = await playSeeds(sound, { first: seed, seedsMax: 1, workers: 1, mechanism, signal });
+  const found = await playSeeds(original, { first: seed, seedsMax: 1, workers: 1, mechanism, signal });
   if (found === undefined) return false;
   say(
     `✖ nothing is planted, and ${found.invariant} is violated: npm run sim -- --seed ${seed} --mechanism ${mechanism}`,
@@ -89,13 +89,13 @@ async function failsAnyway(seed, mechanism) {
 async function play(mutant, place) {
   const { bug, pitfall, mechanism = options.mechanism } = mutant;
   if (changedSource(mutant) === undefined)
-    throw new Error(`What "${bug}" changes is not once in ${mutant.file}.`);
+    throw new Error(`The original text of "${bug}" must occur exactly once in ${mutant.file}.`);
   const first = options.seed ?? randomInt(2 ** 47);
-  const worse = await swarmProgram(mutant);
+  const mutated = await swarmProgram(mutant);
   /** @param {number} from @returns {ReturnType<typeof playSeeds>} */
   const playOn = async (from) => {
     const before = from - first;
-    const found = await playSeeds(worse, {
+    const found = await playSeeds(mutated, {
       first: from,
       seedsMax: options.seeds - before,
       workers: options.workers,
@@ -118,7 +118,7 @@ async function play(mutant, place) {
 function lineOf({ pitfall, bug, played, check, seed, unseen }) {
   const name = `${pitfall}: ${bug}`;
   if (unseen !== undefined) return `– ${name}: not in a simulation: ${unseen}`;
-  if (check === undefined) return `✖ ${name}: lives on after ${played} seeds`;
+  if (check === undefined) return `✖ ${name}: survived ${played} seeds`;
   return `✔ ${name}: ${check}, after ${played} seeds (${seed})`;
 }
 
@@ -139,9 +139,9 @@ for (const [position, mutant] of asked.entries()) {
 showProgress("");
 
 const caught = results.flatMap(({ check, played = 0 }) => (check === undefined ? [] : [played]));
-const living = results.filter(({ check, unseen }) => check === undefined && unseen === undefined);
+const survivors = results.filter(({ check, unseen }) => check === undefined && unseen === undefined);
 if (options.write) writeFileSync(recordPath, withResults(readFileSync(recordPath, "utf8"), mutants, results));
 if (options.json) console.log(JSON.stringify({ median: median(caught), results }, undefined, 2));
 const after = caught.length === 0 ? "" : `, after ${median(caught)} seeds in the median`;
-say(`mutants: ${caught.length} caught${after}; ${living.length} live on`);
-if (living.length > 0) process.exitCode ??= 1;
+say(`mutants: ${caught.length} caught${after}; ${survivors.length} survived`);
+if (survivors.length > 0) process.exitCode ??= 1;

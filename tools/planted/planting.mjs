@@ -22,7 +22,8 @@ export function changedSource({ file, text, becomes }) {
 /** Plants a bug in a bundle. Throws if its text does not occur exactly once. @param {Change} change @returns {import("esbuild").Plugin} */
 export function planted(change) {
   const contents = changedSource(change);
-  if (contents === undefined) throw new Error(`What the bug changes is not once in ${change.file}.`);
+  if (contents === undefined)
+    throw new Error(`The bug's original text must occur exactly once in ${change.file}.`);
   return {
     name: "planted-bug",
     setup: (bundle) => {

@@ -53,23 +53,23 @@ async function resultsOf({ file, test, title, mechanism = "raft" }, change) {
 
 /** The result for a bug: `caught`, or why not. @param {PlantedBug} bug */
 async function outcome(bug) {
-  if (changedSource(bug) === undefined) return `what it changes is not once in ${bug.file}`;
+  if (changedSource(bug) === undefined) return `its original text must occur exactly once in ${bug.file}`;
   const errors = (await resultsOf(bug, bug)).flatMap((result) => result.errors ?? []);
   const without = (await resultsOf(bug, undefined)).map(({ state }) => state);
   if (without.includes("failed")) return "its test also fails without it";
   if (!without.includes("passed")) return "no test of that title ran";
   if (errors.some(({ name }) => name === "ReferenceError"))
     return "it uses a name that the code does not have";
-  return errors.length > 0 ? "caught" : "lives on";
+  return errors.length > 0 ? "caught" : "survived";
 }
 
-let unseen = 0;
+let missed = 0;
 for (const bug of asked) {
   // oxlint-disable-next-line no-await-in-loop -- one bug at a time
-  const became = await outcome(bug);
-  if (became !== "caught") unseen += 1;
-  console.log(`${became === "caught" ? "✔" : "✖"} ${bug.pitfall}: ${bug.bug}: ${became}`);
+  const verdict = await outcome(bug);
+  if (verdict !== "caught") missed += 1;
+  console.log(`${verdict === "caught" ? "✔" : "✖"} ${bug.pitfall}: ${bug.bug}: ${verdict}`);
 }
 await vitest.close();
-console.log(unseen === 0 ? "planted: every bug was caught" : `planted: ${unseen} were not caught`);
-process.exit(unseen === 0 ? 0 : 1);
+console.log(missed === 0 ? "planted: every bug was caught" : `planted: ${missed} were not caught`);
+process.exit(missed === 0 ? 0 : 1);

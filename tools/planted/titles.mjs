@@ -1,6 +1,6 @@
 /**
  * Checks that each planted bug names a test that exists: `node tools/planted/titles.mjs REPORT...`, with vitest's JSON reports of all tests.
- * Many titles come from tables, so the sources can't tell. `npm run planted` finds a renamed test too, but takes ten minutes.
+ * Many titles come from tables, so the sources can't tell. `npm run planted` finds a renamed test too, but takes a quarter of an hour.
  */
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
