@@ -343,7 +343,7 @@ describe("members", () => {
     violates("electionQuorum", () => cluster.step(1, { role: "leader", term: term(2) }));
   });
 
-  it("elect a voter, a removed voter that does not know of its removal, or an agent that was asked for its vote", () => {
+  it("elect a voter, or a removed voter that does not know of its removal", () => {
     cluster.votes(2, 2, [0, 1]);
     violates("electionQuorum", () => cluster.step(2, { role: "leader", term: term(2) }));
     const without = membersOf(names.slice(0, 1));
@@ -355,9 +355,21 @@ describe("members", () => {
     violates("electionQuorum", () =>
       cluster.step(1, { role: "leader", term: term(4), commitIndex: logIndex(2) }),
     );
-    const end = { lastIndex: logIndex(1), lastTerm: term(1) };
-    cluster.checker.sent(2, "b", { kind: "preVoteRequest", term: term(5), ...end });
-    cluster.votes(1, 5, [0]).step(1, { role: "leader", term: term(5) });
+  });
+
+  it("elect a learner only if it has refused a pre-vote since it last followed a leader", () => {
+    const withLearner = { ...membersOf(names.slice(0, 1)), learners: [names[2]!] };
+    cluster.entries([2], [1]).push(2, { kind: "entries", run: membersRun(2, withLearner) });
+    const leads = (inTerm: number) => () =>
+      cluster.votes(2, inTerm, [0]).step(2, { role: "leader", term: term(inTerm) });
+    const answer = (granted: boolean) =>
+      cluster.checker.sent(2, "a", { kind: "preVoteAnswer", term: term(1), granted });
+    answer(true);
+    violates("electionQuorum", leads(2));
+    answer(false);
+    leads(3)();
+    cluster.checker.sent(2, "a", { kind: "heartbeatAnswer", term: term(4), round: 1, priority: 50 });
+    violates("electionQuorum", leads(5));
   });
 });
 

@@ -20,6 +20,7 @@ import type { AgentId, LogIndex } from "../../core/ids.ts";
 import { isSameMembers, membersOf, unknownMembers, type Members } from "../../core/members.ts";
 import { majority, quorumOf, type Phase, type QuorumSizes } from "../../core/quorum.ts";
 import type { SnapshotNews } from "../../driver/hosted.ts";
+import { refusalRound } from "../../log/following.ts";
 import type {
   AppendMatched,
   BaseRecord,
@@ -75,8 +76,8 @@ export class ClusterChecker {
   readonly #leaders = new Map<number, number>();
   /** Terms whose leader has asked another agent to take over (`campaignNow`). */
   readonly #transferTerms = new Set<number>();
-  /** Agents that were ever sent a pre-vote request. Such an agent may lead although it is not a voter by its own log. */
-  readonly #gotPreVote = new Set<string>();
+  /** Agents that have refused a pre-vote or answered a ballot request since they last followed a leader. Such a learner may lead (R45). */
+  readonly #mayBeNeeded = new Set<number>();
   readonly #votes: Map<number, string>[];
   /** By agent. Until the disk has a record of the new life, a crash brings the old records back. */
   readonly #formerLives: (FormerLife | undefined)[] = [];
@@ -279,7 +280,9 @@ export class ClusterChecker {
 
   sent(agent: number, to: string, message: SimulatedMessage): void {
     if (message.kind === "campaignNow") this.#transferTerms.add(message.term);
-    if (message.kind === "preVoteRequest" || message.kind === "ballotRequest") this.#gotPreVote.add(to);
+    if (message.kind === "ballotAnswer" || (message.kind === "preVoteAnswer" && !message.granted))
+      this.#mayBeNeeded.add(agent);
+    if (message.kind === "heartbeatAnswer" && message.round !== refusalRound) this.#mayBeNeeded.delete(agent);
     if ("transfer" in message && message.transfer === true) this.#checkTransfer(agent, message.term);
     if (message.kind === "heartbeatAnswer") this.#checkPledge(agent, message.pledge ?? 0);
     else if (message.kind === "readAnswer" && message.outcome.kind === "index")
@@ -421,7 +424,8 @@ export class ClusterChecker {
     const { configuration, previousConfiguration } = this.#mirror(agent).pushed;
     const leaving = configuration.index > core.commitIndex ? previousConfiguration?.members : undefined;
     const mayVote = votersOf(configuration.members).includes(name) || votersOf(leaving).includes(name);
-    if (!mayVote && !this.#gotPreVote.has(name))
+    const isNeeded = this.#mayBeNeeded.has(agent) && configuration.members?.learners.includes(name) === true;
+    if (!mayVote && !isNeeded)
       throw new Violation("electionQuorum", `${name} leads in term ${core.term} but is not a voter`);
     if (this.#isQuorum(configuration.members, "election", (at) => this.#votes[at]?.get(core.term) === name))
       return;
