@@ -74,6 +74,12 @@ test("a second setup renews the command, and keeps the user's options and settin
   });
 });
 
+test("a second setup keeps a timeout that the user gave our hooks", () => {
+  const settings = editsOf("claude-code")[1]!;
+  const theirs = settings.add("").replaceAll('"type": "command"', '"timeout": 5, "type": "command"');
+  expect(settings.add(theirs)).toBe(theirs);
+});
+
 test("removing leaves a file without our entries as it is, also its empty lists", () => {
   const theirs = '{"permissions":{"allow":[]},"hooks":{"Stop":[]}}';
   expect(editsOf("claude-code")[1]!.remove(theirs)).toBe(theirs);

@@ -41,6 +41,14 @@ function withOptionsOf(old: unknown, args: readonly string[]): readonly unknown[
   return [...(hasKind ? args.slice(0, args.indexOf("--as")) : args), ...options];
 }
 
+/** Whether `theirs` is `ours`, perhaps with more settings, such as a `timeout` for our hook. */
+function contains(theirs: unknown, ours: unknown): boolean {
+  if (Array.isArray(ours))
+    return Array.isArray(theirs) && ours.every((our) => theirs.some((their) => contains(their, our)));
+  if (!isRecord(ours)) return theirs === ours;
+  return isRecord(theirs) && Object.entries(ours).every(([key, our]) => contains(theirs[key], our));
+}
+
 /** `mark` matches only the JSON of our item. */
 export function listEdit(keys: readonly string[], value: unknown, mark: RegExp): JsonEdit {
   const isOurs = (item: unknown): boolean => mark.test(JSON.stringify(item));
@@ -55,7 +63,7 @@ export function listEdit(keys: readonly string[], value: unknown, mark: RegExp):
     if (old === undefined) return isAdding ? [value] : undefined;
     if (!Array.isArray(old)) throw new Error(`${keys.join(".")} is not a list`);
     if (!isAdding && !old.some(isOurs)) return old;
-    if (isAdding && old.some((item) => JSON.stringify(item) === JSON.stringify(value))) return old;
+    if (isAdding && old.some((item) => contains(item, value))) return old;
     const items = [...old.flatMap(withoutOurs), ...(isAdding ? [value] : [])];
     return items.length === 0 ? undefined : items;
   };
