@@ -272,7 +272,7 @@ function compareLeaders(
   } else if (statuses.some(({ status }) => status.mechanism === "pbft")) {
     found.problem(
       `no member leads in term ${term}`,
-      "A pbft group replaces its primary only once a call waits. Make one, like `quorate get any`, and look again. If this stays, too few members reach each other.",
+      "An idle pbft group may be slow to replace its primary. Make a call, like `quorate get any`, and look again. If this stays, too few members reach each other.",
     );
   } else {
     found.problem(
