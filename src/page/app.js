@@ -126,7 +126,7 @@ function trouble() {
       return nowMs() - overview.readAtMs > currentMs && html`<p class="banner">${since}</p>`;
     const cause = overview.health?.findings.find(({ level }) => level === "problem");
     return html`<p class="banner">
-      The group decides nothing at the moment, so this may be out of date. ${cause && sentence(cause)}
+      This agent gets no decisions at the moment, so this may be out of date. ${cause && sentence(cause)}
     </p>`;
   }
   if (problem.status !== 0) return html`<p class="banner">${text(problem.message)} ${since}</p>`;

@@ -405,7 +405,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     process.kill(pids[third]!, "SIGKILL");
     await shows(
       page,
-      /The group decides nothing.*1 of 3 voters here, 2 needed.*Nothing is decided until more of them run/,
+      /This agent gets no decisions.*1 of 3 voters here, 2 needed.*Nothing is decided until more of them run/,
     );
     await expectSound(page);
     process.kill(pids[own]!, "SIGKILL");
