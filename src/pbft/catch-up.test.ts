@@ -53,6 +53,23 @@ describe("a member that lacks decisions", () => {
     expect(member.sentOf("decisionsRequest").at(-1)?.after).toBe(4);
   });
 
+  test("B29: asks at a checkpoint vote far ahead, unless its state machine is far behind", () => {
+    const lowered = { uncommittedBytesMax: 1000, applyBytesMax: 400, checkpointSequences: 16 };
+    const asksAfter = (batches: number): boolean => {
+      const member = TestMember.woken({ limits: lowered });
+      for (let sequence = 1; sequence <= batches; sequence++) {
+        const decision = member.messages.decision(sequence, member.batch("x".repeat(300)), [0, 2, 3]);
+        member.deliver(0, { kind: "decisions", decisions: [decision] });
+        member.timeMs += 10;
+        member.wake();
+        member.sync();
+      }
+      member.clearSent().deliver(0, member.messages.checkpoint(0, 16, new Uint8Array(32)));
+      return member.sentOf("decisionsRequest").length > 0;
+    };
+    expect([asksAfter(0), asksAfter(4)]).toEqual([true, false]);
+  });
+
   test("B11: executes only batches that a quorum committed, no matter who sends them", () => {
     const member = TestMember.woken();
     const { messages } = member;

@@ -19,7 +19,7 @@ import type {
 import type { Slot } from "./slots.ts";
 import { broadcastOldestRequest } from "./proposals.ts";
 import { ownSnapshotVote } from "./snapshots.ts";
-import { primaryOf, type Peer, type PbftState } from "./state.ts";
+import { primaryOf, takesDecisions, type Peer, type PbftState } from "./state.ts";
 import { isLarge } from "./transit.ts";
 import { startViewChange, viewChangeDueAt } from "./view-change.ts";
 
@@ -159,12 +159,6 @@ export function receiveBatchRequest(
 }
 
 // ── decisions ──
-
-/** False while a snapshot is installed, or the state machine is far behind: no window limits decisions, and they wait in memory (B29). */
-function takesDecisions({ log, delivery, limits: { uncommittedBytesMax } }: PbftState): boolean {
-  const waitingBytes = log.bytesAppended - log.bytesThrough(delivery.delivered);
-  return !delivery.isPaused && waitingBytes <= uncommittedBytesMax;
-}
 
 /**
  * Asks a peer that is ahead for decisions. Asks another one each time, because the last one may be faulty. `wait`: how long

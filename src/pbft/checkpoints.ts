@@ -10,7 +10,7 @@ import { encodeContent } from "./fields.ts";
 import type { CheckpointProof, ReplicaIndex, StateVote } from "./messages.ts";
 import { takeOver } from "./ordering.ts";
 import { planRelease, persist } from "./records.ts";
-import type { OwnCheckpoint, PbftState } from "./state.ts";
+import { takesDecisions, type OwnCheckpoint, type PbftState } from "./state.ts";
 
 /** Votes on states belong to no view. */
 export const noView = 0 as Term;
@@ -61,7 +61,8 @@ export function receiveCheckpoint(state: PbftState, from: ReplicaIndex, vote: St
   const { sequence } = vote;
   if (!state.isInWindow(sequence) || !isCheckpoint(sequence, state.limits.checkpointSequences)) return;
   // We missed a batch. Ask one peer now: by our next status, a busy group would have left our window.
-  if (sequence > state.executed + state.limits.inFlightBatchesMax && from === state.askedPlace)
+  const isBehind = sequence > state.executed + state.limits.inFlightBatchesMax;
+  if (isBehind && from === state.askedPlace && takesDecisions(state))
     state.send(from, { kind: "decisionsRequest", after: state.executed }, "urgent");
   addVote(state, from, vote);
   checkStable(state, sequence);

@@ -361,3 +361,9 @@ export class PbftState extends MemberState<PbftProtocol> {
 export function primaryOf(state: PbftState, view: Term = state.view): ReplicaIndex {
   return (view - firstView) % state.members.length;
 }
+
+/** False while a snapshot is installed, or the state machine is far behind: no window limits decisions, and they wait in memory (B29). */
+export function takesDecisions({ log, delivery, limits: { uncommittedBytesMax } }: PbftState): boolean {
+  const waitingBytes = log.bytesAppended - log.bytesThrough(delivery.delivered);
+  return !delivery.isPaused && waitingBytes <= uncommittedBytesMax;
+}

@@ -481,7 +481,7 @@ export const pbftBugs = [
   {
     pitfall: 29,
     bug: "a PBFT member fetches decisions faster than it applies them, without end",
-    file: "src/pbft/catch-up.ts",
+    file: "src/pbft/state.ts",
     text: " && waitingBytes <= uncommittedBytesMax",
     becomes: "",
     test: "src/pbft/catch-up.test.ts",
