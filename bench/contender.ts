@@ -55,6 +55,10 @@ export async function contender(
       const { result, cpuPercents, residentMegabytes } = await costDuring(servers.pids, () =>
         load.run(request),
       );
+      if (String(await endpointsOf(servers)) !== String(endpoints))
+        process.emitWarning(
+          "etcd has elected another leader, so its calls take an extra hop. Measure again.",
+        );
       return {
         ...result,
         cpuPercent: cpuPercents.reduce((sum, one) => sum + one, 0),

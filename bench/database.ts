@@ -9,7 +9,7 @@ import { present } from "../src/core/assert.ts";
 import { openEngine } from "../src/database/url.ts";
 import { Writer } from "../src/database/writer.ts";
 import { runClosedLoop } from "./closed-loop.ts";
-import type { Turns } from "./contender.ts";
+import { measureRound, type Turns } from "./contender.ts";
 import { startEtcd } from "./etcd.ts";
 import { type PostgresServer, startPostgres } from "./postgres.ts";
 import { endProcess } from "./processes.ts";
@@ -98,7 +98,7 @@ async function unbatched(postgres: PostgresServer, ends: (() => Promise<unknown>
   };
 }
 
-/** For SQL and advisory locks, each caller has its own connection, and statements are prepared. pg-boss has a pool of 20. */
+/** Each caller has its own connection. Our SQL statements are prepared. */
 async function theirs(
   postgres: PostgresServer,
   ends: (() => Promise<unknown>)[],
@@ -118,7 +118,7 @@ async function theirs(
       text: statement,
       values,
     });
-  const boss = await new PgBoss({ connectionString: postgres.url, max: 20 }).start();
+  const boss = await new PgBoss({ connectionString: postgres.url, max: 64 }).start();
   await boss.createQueue("bench");
   ends.push(async () =>
     Promise.all([boss.stop({ graceful: false }), ...clients.map(async (client) => (await client).end())]),
@@ -176,9 +176,10 @@ async function inTurns(
     for (const callers of clients.filter((count) => count <= 64)) {
       progress(`database: ${workload}, ${callers} callers`);
       const rates = new Map(Object.keys(contenders).map((name) => [name, [] as number[]]));
-      for (const [name, each] of Array.from({ length: repeats }, () => able).flat()) {
-        const { perSecond } = await runClosedLoop({ callers, seconds, call: each });
-        rates.get(name)!.push(perSecond);
+      for (let repeat = 0; repeat < repeats; repeat++) {
+        await measureRound(repeat, Object.fromEntries(able), async (each, name) =>
+          rates.get(name)!.push((await runClosedLoop({ callers, seconds, call: each })).perSecond),
+        );
       }
       // We compare neighbouring turns, because the machine's speed drifts.
       const gain = rates

@@ -64,16 +64,17 @@ export async function benchHttp(
   });
   const rows: Record<Workload, Rows> = { put: [], get: [] };
   try {
+    // We look up the leaders for each turn: after an election, calls would take an extra hop.
     const urls = {
-      ours: `http://${ours.addresses[await ours.whole()]}`,
-      etcd: etcd.endpoints[await etcd.leader()]!,
+      ours: async () => `http://${ours.addresses[await ours.whole()]}`,
+      etcd: async () => etcd.endpoints[await etcd.leader()]!,
     };
     // Writes come first, so that reads find every key.
     for (const workload of ["put", "get"] as const) {
       const measure = async (of: keyof typeof urls, connections: number, time = seconds): Promise<number> => {
         const script = join(folder, "requests.lua");
         writeFileSync(script, scriptOf(keys.map(requestsOf[of][workload])));
-        return load(urls[of], script, connections, time);
+        return load(await urls[of](), script, connections, time);
       };
       progress(`http: ${workload}, warming up`);
       for (const of of ["ours", "etcd"] as const) {

@@ -147,7 +147,8 @@ async function writeLatencies(
   const host = await connect({ agents });
   try {
     for (let at = 0; at < writes; at++) {
-      const { name } = groups[Math.floor((at * groups.length) / writes)]!;
+      // Neighbouring groups have different members.
+      const { name } = groups[at % groups.length]!;
       const group = host.group(name, { mechanism: "raft", state: { map: map<number>() } });
       for (const into of [first, second]) {
         const startedAt = performance.now();

@@ -14,6 +14,14 @@ export function mark(name) {
   marks.push(name, Number(process.hrtime.bigint()) / 1000);
 }
 
+/** @type {(() => void)[]} */
+const restorers = [];
+
+/** Ends the marks, so that they don't burden what this process measures next. */
+export function stopMarking() {
+  for (const restore of restorers.splice(0)) restore();
+}
+
 /** @param {object} owner @param {string} method @param {(args: unknown[]) => void} note */
 function before(owner, method, note) {
   const original = /** @type {(...args: unknown[]) => unknown} */ (Reflect.get(owner, method));
@@ -23,6 +31,7 @@ function before(owner, method, note) {
     return original.apply(this, args);
   }
   Reflect.set(owner, method, noted);
+  restorers.push(() => Reflect.set(owner, method, original));
 }
 
 const file = new URL(import.meta.url).searchParams.get("file");

@@ -26,7 +26,7 @@ type Timeline = Map<string, number>;
 
 export async function benchOneLock(folder: string): Promise<Record<string, string | number>[]> {
   const file = join(folder, "marks.json");
-  const { mark, marks } = await import("./marks.mjs");
+  const { mark, marks, stopMarking } = await import("./marks.mjs");
   const preload = new URL(`marks.mjs?file=${encodeURIComponent(file)}`, import.meta.url);
   const cluster = await startQuorate(folder, { count: 1, nodeFlags: ["--import", preload.href] });
   const bare = openSync(join(folder, "bare"), "w");
@@ -48,6 +48,7 @@ export async function benchOneLock(folder: string): Promise<Record<string, strin
     await host.close();
     await cluster.end(0);
   } finally {
+    stopMarking();
     closeSync(bare);
     await cluster.stop();
   }
