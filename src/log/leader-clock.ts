@@ -46,6 +46,11 @@ export class LeaderClock {
     return now.wall - this.at(now) > aheadMicrosMax || wasPaused;
   }
 
+  /** Falls back to `time` if it is ahead of that. It runs on from there, so only `set` can make up the difference. */
+  limitTo(time: number, now: Now): void {
+    this.#offset = Math.min(this.#offset, time - now.monotonic);
+  }
+
   /** Jumps to the wall clock, unless that is behind. Only for a no-op entry. */
   set(now: Now): void {
     this.#offset = Math.max(this.#offset, now.wall - now.monotonic);

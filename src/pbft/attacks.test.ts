@@ -129,6 +129,28 @@ describe("logged time", () => {
     member.clearSent().receive(0, proposed);
     expect(accepted(member)).toEqual([2]);
   });
+
+  test("B32: jumps only with a no-op if the primary's clock is set back and then corrected", () => {
+    const primary = TestMember.woken({ place: 0 });
+    /** Orders a batch 20 s later, and returns its stamp relative to the right time. */
+    const orderWith = (wallErrorMs: number): { errorMs: number; setsClock: boolean } => {
+      primary.timeMs += 20_000;
+      primary.wallErrorMs = wallErrorMs;
+      primary.propose("x");
+      primary.settle();
+      const { sequence, batch } = primary.sentOf("prePrepare").at(-1)!;
+      const errorMs = Math.round((batch.time - primary.now.wall) / 1000) + wallErrorMs;
+      primary.decide(sequence, batch).settle();
+      return { errorMs, setsClock: batch.setsClock };
+    };
+    expect([0, -12_000, 0, -5500, 0].map(orderWith)).toMatchObject([
+      { errorMs: 0, setsClock: true },
+      { errorMs: -7000, setsClock: false },
+      { errorMs: 0, setsClock: true },
+      { errorMs: -500, setsClock: false },
+      { errorMs: -500, setsClock: false },
+    ]);
+  });
 });
 
 describe("members in view changes to different views", () => {

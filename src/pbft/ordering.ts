@@ -71,11 +71,12 @@ function stamped(state: PbftState, requests: readonly Request[]): Batch {
   const isNew = clock === undefined || clock.mustBeSet(state.now);
   state.clock ??= new LeaderClock(state.position.time, state.now);
   if (isNew) state.clock.set(state.now);
-  // A faulty primary may have pushed logged time ahead. Then it stands still until the clocks catch up.
-  const near = Math.min(state.clock.stamp(state.now), state.now.wall + clockDifference / 2);
+  // Backups refuse a time far ahead of their clocks. So logged time stands still if a faulty primary pushed it ahead, or our
+  // wall clock was set back. We limit the clock itself, so that a corrected wall clock causes a no-op (B32).
+  state.clock.limitTo(state.now.wall + clockDifference / 2, state.now);
   return {
     view: state.view,
-    time: Math.max(state.newestTime, near),
+    time: Math.max(state.newestTime, state.clock.stamp(state.now)),
     setsClock: isNew,
     requests,
   };

@@ -81,6 +81,7 @@ export class TestMember {
   hasWrongState = false;
   readonly snapshots: Map<LogIndex, readonly Uint8Array[]> = new Map();
   timeMs = 1000;
+  wallErrorMs = 0;
   slackMs = 0;
   readonly #out: Outbox<PbftProtocol> = createOutbox();
   #commits: { readonly run: Run; readonly digestAfter: boolean }[] = [];
@@ -144,7 +145,8 @@ export class TestMember {
   get now(): Now {
     const monotonic = Math.round(this.timeMs * 1000);
     const slack = (this.slackMs * 1000) as Micros;
-    return { monotonic: monotonic as Micros, wall: (monotonic + 1e15) as Micros, slack };
+    const wall = (monotonic + 1e15 + this.wallErrorMs * 1000) as Micros;
+    return { monotonic: monotonic as Micros, wall, slack };
   }
 
   step<T>(input: (core: PbftCore, now: Now, out: Outbox<PbftProtocol>) => T): T {

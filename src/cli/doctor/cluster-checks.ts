@@ -315,7 +315,7 @@ function compareLoggedTimes(found: Findings, running: readonly AgentView[]): voi
   const groups = someOf([...new Set(ahead.map(({ group }) => group))]);
   found.warning(
     `the logged time of ${groups} is ${duration(ahead[0].byMs)} ahead of the agents' clocks`,
-    "If their clocks are right, a leader's was once ahead. Decisions are safe, but statements expire that much early: make them last longer. Logged time never goes back.",
+    "If their clocks are right, a leader's was once ahead. Decisions are safe, but statements expire that much early: make them last longer. Logged time never goes back. With PBFT it stands still until the clocks catch up, and no lease or vote expires.",
   );
 }
 

@@ -508,4 +508,15 @@ export const pbftBugs = [
     title: "B31: a restarted primary orders one empty request, once a quorum is there",
     unseen: "simulated callers soon send the next request",
   },
+  {
+    pitfall: 18,
+    bug: "leases end early when the clock of a PBFT primary is set back and then corrected",
+    file: "src/pbft/ordering.ts",
+    text: "state.clock.limitTo(state.now.wall + clockDifference / 2, state.now);",
+    becomes:
+      "const time = state.now.wall + clockDifference / 2; if (state.clock.stamp(state.now) > time) return { view: state.view, time, setsClock: isNew, requests };",
+    test: "src/pbft/attacks.test.ts",
+    title: "B32: jumps only with a no-op if the primary's clock is set back and then corrected",
+    unseen: "simulated PBFT clocks are off by less than 5 s",
+  },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));
