@@ -233,6 +233,9 @@ describe("a file of decisions", () => {
     ["Value,value\na,b", "Line 1 of d.jsonl has two columns named value"],
     ["| a | b |\n|---|---|\n| 1 | 2 |\n\n| c | d |\n|:--|--:|\n", "Line 5 of d.jsonl begins another table"],
     ["Payments,May\nid,value\nx,5\n", "Line 2 of d.jsonl looks like a second header"],
+    ["By,Ann\nDate,May\n\nid,value\nx,5\n", "Line 4 of d.jsonl looks like a second header"],
+    ["By, Ann\nMonday, May\nid,value\nx,5\n", "Line 3 of d.jsonl looks like a second header"],
+    ["ID,Export-77\nid,value\nx,5\n", "Line 2 of d.jsonl looks like a second header"],
     ["to,subject\nann,1\nto,subject\nbob,2\n", "Line 3 of d.jsonl repeats the header"],
     ['name, city, zip\nann, "Paris, TX"\n', "Line 2 of d.jsonl has a space before a quoted cell"],
   ])("a table that would be misread is refused: %j", async (text, message) => {
@@ -251,6 +254,9 @@ describe("a file of decisions", () => {
     const noteOf = async (text: string) => (await decisionsOf(text))[0]?.note;
     expect(await noteOf("Payments, all\nto,cents\nbob,5")).toContain("Line 1 is read as the header");
     expect(await noteOf("fix login\nrename a, b\nship it, then rest")).toContain("in line 2 are skipped");
+    expect(await noteOf("By,Ann\nid,to\nx,bob")).toContain("Line 1 is read as the header");
+    expect(await noteOf("By,Ann\n\nto,cents\nbob,5")).toContain("Line 1 is read as the header");
+    expect(await noteOf("| field | type |\n|---|---|\n| id | text |")).toBeUndefined();
     expect(await noteOf("to, cents\nbob, 5")).toBeUndefined();
     expect(await noteOf("Payments\nto,cents\nbob,5")).toBeUndefined();
   });

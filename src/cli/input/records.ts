@@ -90,7 +90,7 @@ function parsed(text: string, line: number, { fail }: RecordOptions): GivenValue
     throw fail(
       at,
       `is not JSON${faultWords(fault)}`,
-      "Write one JSON value a line, or a table with a header. With --text, each line is a text.",
+      "Write one JSON value a line, or a table with a header. Remove a title that looks like JSON or a comment. With --text, each line is a text.",
     );
   }
 }

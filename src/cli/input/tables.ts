@@ -23,6 +23,9 @@ export interface RecordOptions {
   readonly fail: (line: number, what: string, hint: string) => Error;
 }
 
+/** A title may have delimiters, too. So we look for another header in this many rows below the first one. */
+const titleRowsMax = 5;
+
 /** Returns false if no line has a delimiter. */
 export function* rowsOf(
   first: string,
@@ -35,8 +38,8 @@ export function* rowsOf(
   if (start === undefined) return false;
   const { top, topLine, titleLines } = start;
   let header: Header | undefined;
-  let hasRows = false;
-  /** A rule or a row has confirmed the header. */
+  let rows = 0;
+  /** A rule or a few rows have confirmed the header. */
   let isCertain = false;
   // Markdown pads its cells, and has a row of dashes below the header.
   let isMarkdown = /^\s*\|/.test(top);
@@ -50,13 +53,16 @@ export function* rowsOf(
       throw fail(line - 1, "begins another table", "Give one table, with one header.");
     const cells = isMarkdown ? markdownCells(padded) : padded;
     if (cells.every((cell) => cell.trim() === "")) continue;
-    if (header === undefined || (!isCertain && isTitleAbove(header, cells, line, options))) {
+    if (header === undefined || (!isCertain && isTitleAbove(header, cells, line, rows, options))) {
       if (isHeader(cells)) header = headerOf(cells, line, options);
       continue;
     }
-    const note = hasRows ? undefined : doubtAbout(header, titleLines, cells);
+    let note = rows === 0 ? skippedLines(header, titleLines) : undefined;
+    if (!isCertain && mayBeTitle(header, cells, line, rows))
+      note ??= `Line ${header.line} is read as the header. If it is a title, remove it.`;
     yield { line, cells: cellsBelow(header, cells, line, options), note };
-    hasRows = isCertain = true;
+    rows += 1;
+    isCertain ||= rows === titleRowsMax;
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
   return true;
@@ -89,35 +95,39 @@ function headerOf(cells: readonly string[], line: number, { fail }: RecordOption
   return { names, line, isSpaced: cells.slice(1).every((name) => name === "" || name.startsWith(" ")) };
 }
 
-/** A title with a comma looks like a header. We know better if the next row has the usual names. Throws if both readings are likely. */
+/** A title with a comma looks like a header. We know better if a row below has the usual names. Throws if both readings are likely. */
 function isTitleAbove(
   { names, isSpaced }: Header,
   cells: readonly string[],
   line: number,
+  rowsAbove: number,
   { fail }: RecordOptions,
 ): boolean {
-  const has = (row: readonly string[], name: string): boolean =>
-    row.some((cell) => cell.trim().toLowerCase() === name);
-  if (!has(cells, "id") || !has(cells, "value") || has(names, "id")) return false;
-  if (isSpaced) return true;
+  const isUsual = (row: readonly string[]): boolean => has(row, "id") && has(row, "value");
+  if (!isUsual(cells) || isUsual(names)) return false;
+  if (isSpaced && rowsAbove === 0 && !has(names, "id")) return true;
   throw fail(
     line,
     "looks like a second header",
-    "If a title stands above it, remove that. Otherwise move this row down.",
+    `If a title stands above it, remove that. Otherwise put at least ${titleRowsMax} rows before it.`,
   );
 }
 
-/** A warning if the header may as well be a title, or a sentence in a plain list. Those have a space after each comma. */
-function doubtAbout(
-  { line, isSpaced }: Header,
-  titleLines: number,
-  firstRow: readonly string[],
-): string | undefined {
-  if (titleLines > (isSpaced ? 0 : 1))
-    return `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
-  if (isSpaced && !firstRow.some((cell) => cell.startsWith(" ")))
-    return `Line ${line} is read as the header. If it is a title, remove it.`;
-  return undefined;
+function has(cells: readonly string[], name: string): boolean {
+  return cells.some((cell) => cell.trim().toLowerCase() === name);
+}
+
+/** A warning if the file may be a plain list, and the header one of its sentences. Those have a space after each comma. */
+function skippedLines({ line, isSpaced }: Header, titleLines: number): string | undefined {
+  if (titleLines <= (isSpaced ? 0 : 1)) return undefined;
+  return `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
+}
+
+/** Whether this row casts doubt on the header: it has a cell `id`, follows a blank line, or is spaced differently. */
+function mayBeTitle(header: Header, cells: readonly string[], line: number, rowsAbove: number): boolean {
+  if (has(cells, "id") && !has(header.names, "id")) return true;
+  if (rowsAbove > 0) return false;
+  return line > header.line + 1 || (header.isSpaced && !cells.some((cell) => cell.startsWith(" ")));
 }
 
 /** Whether the row below a header only underlines it. */
@@ -147,7 +157,7 @@ function markdownCells(padded: readonly string[]): readonly string[] {
 const tableHint = "Give the columns names in a first row, like: id,value";
 
 function cellsBelow(
-  { names: header, isSpaced }: Header,
+  { names: header, isSpaced, line: headerLine }: Header,
   given: readonly string[],
   line: number,
   { fail, skipsRowNames = false }: RecordOptions,
@@ -165,7 +175,12 @@ function cellsBelow(
     );
   if (header.every((name, at) => name === cells[at]?.trim()))
     throw fail(line, "repeats the header", "Give one table, with one header.");
-  if (cells.length === 1) throw fail(line, "has a single cell", "Remove what is not part of the table.");
+  if (cells.length === 1)
+    throw fail(
+      line,
+      "has a single cell",
+      `Remove what is not part of the table. Its header is line ${headerLine}.`,
+    );
   const named = header.flatMap((name, at) => (name === "" ? [] : [[name, cells[at] ?? ""] as const]));
   return Object.fromEntries(named);
 }
