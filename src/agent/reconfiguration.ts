@@ -86,8 +86,11 @@ export class Reconfiguration {
 
   /** See `MemberServices.repair`. */
   repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
-    // A sole founder has the addresses of later members only in its journal. Seeds are of no use to a group of one.
-    const seeds = this.#peers.keys.memberCountOf(group) > 1 ? this.#seeds : [];
+    const members = this.#peers.keys.membersOf(group);
+    // The agents of our other groups can't repair one that only we are in.
+    if (members.length === 1 && members[0] === this.#asker.self) return false;
+    // A sole founder has the addresses of later members only in its journal.
+    const seeds = members.length > 1 ? this.#seeds : [];
     const peers = (): string[] => [...this.#peers.network.peers.map(({ address }) => address), ...seeds];
     if (peers().length === 0) return false;
     const repair = new Repair({

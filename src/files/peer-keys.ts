@@ -94,9 +94,9 @@ export class PeerKeys {
     return this.#keysInGroups(agent).find((key) => key !== undefined);
   }
 
-  /** How many members the group was last known to have; may be 0 for a sole founder, or in a folder of the first release. */
-  memberCountOf(group: GroupName): number {
-    return this.#groups.get(group)?.members.size ?? 0;
+  /** The group's last known members; may be empty for a sole founder, or in a folder of the first release. */
+  membersOf(group: GroupName): readonly AgentId[] {
+    return [...(this.#groups.get(group)?.members.keys() ?? [])];
   }
 
   /** Whether the peer was a member, and no group has it any more. */

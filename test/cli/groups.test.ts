@@ -2,7 +2,7 @@
  * Goal: an operator can run a cluster that has more groups than `main`, and loses none of them unawares. Method: agents of the library host
  * `main` and `orders`, and the commands work on them.
  */
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 
@@ -153,6 +153,21 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
       expect((await orders.state.map.get("k", slow))?.value).toBe(1);
     },
   );
+
+  test("a damaged group of one is refused, although its agent knows the members of another group", async () => {
+    const { place, a, joinAs, quorate } = await setUp();
+    const b = await joinAs("b", { joining: true });
+    await quorate("members", "add", b.named);
+    await a.agent.close();
+    writeFileSync(join(place.folder, "a", "decided.json"), '{"orders":{"index":999,"term":1}}');
+    await using agent = await Agent.start({
+      id: "a",
+      dataDir: join(place.folder, "a"),
+      listen: a.agent.address,
+    });
+    await agent.group("main", { ...kind, members: ["a"] }).state.map.put("k", 1, slow);
+    expect(() => agent.group("orders", { ...kind, members: ["a"] })).toThrow(/journal ends at entry/);
+  });
 
   test("a change of members names the groups that it leaves out", async () => {
     const { place, joinAs, quorate } = await setUp();
