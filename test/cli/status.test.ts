@@ -1,5 +1,5 @@
 /** Goal: `status --json` has the values that docs/operations.md tells scripts to watch. Method: an agent in this process with a disk that seems to hang. */
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 
@@ -47,4 +47,6 @@ test("doctor advises no command to start a folder of `Agent.init`", async () => 
   await using place = new Workplace();
   Agent.init({ id: "a", dataDir: "a" });
   expect((await place.run(["doctor", "--data", "a"])).stdout).toContain("Start them: run the program that");
+  rmSync(join("a", "journal"), { recursive: true });
+  expect((await place.run(["doctor", "--data", "a"])).stdout).toMatch(/✖.*journal/);
 });

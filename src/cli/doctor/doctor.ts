@@ -3,7 +3,13 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 
 import { dataFolderName, findDataFolder } from "../../client/find-socket.ts";
-import { agentFoldersIn, clusterFileIn, readAgents, type AgentFolder } from "../cluster/cluster-folder.ts";
+import {
+  agentFoldersIn,
+  clusterFileIn,
+  isAgentFolder,
+  readAgents,
+  type AgentFolder,
+} from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
@@ -23,7 +29,13 @@ import { probeDisk, diskFindings } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { grouped } from "../../platform/grouped.ts";
 import { countsOf, pageLines } from "./printed-findings.ts";
-import { embeddedFindings, reportDataProblem, folderFindings, givenKeysFindings } from "./folder.ts";
+import {
+  checkDisk,
+  embeddedFindings,
+  reportDataProblem,
+  folderFindings,
+  givenKeysFindings,
+} from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
 import { idleFolderFindings } from "./idle-folders.ts";
@@ -120,6 +132,7 @@ async function lossFindings(folder: AgentFolder, timeoutMs: number): Promise<rea
     const view = mayBeEmbedded ? await queryAgent(placeOf(folder), timeoutMs) : undefined;
     if (view !== undefined && isRunning(view)) return embeddedFindings({ ...folder, id: view.id });
     reportDataProblem(found, lost);
+    if (mayBeEmbedded && isAgentFolder(dataFolder)) await checkDisk(found, dataFolder);
     return found.list;
   }
   const credentials = credentialsFor(undefined, dirname(dataFolder));

@@ -158,7 +158,7 @@ function checkValidity(found: Findings, credentials: Credentials, renew: string)
 }
 
 /** Its journal and snapshots. */
-async function checkDisk(found: Findings, dataFolder: string): Promise<void> {
+export async function checkDisk(found: Findings, dataFolder: string): Promise<void> {
   try {
     const { report, snapshots, missingSnapshots } = await checkJournal(dataFolder);
     const records = report.segments.reduce((sum, segment) => sum + segment.records, 0);
