@@ -374,7 +374,7 @@ function withoutGroup(group: GroupName, target: string, failure: LinkFailure): Q
   const what = failure === "closed" ? "no longer hosts" : "does not host";
   return new QuorateError("GROUP_MISMATCH", `The agent at ${target} ${what} a group ${group}.`, {
     outcome: "notDone",
-    hint: "Check the group's name, and with which groups the agents were started.",
+    hint: `Check the group's name, and that the agents that host it are running: quorate status --group ${group}`,
   });
 }
 

@@ -37,7 +37,7 @@ export function applyRemembered(
     throw notDone(
       "DATA_CORRUPT",
       `The journal ends at entry ${last}, but it had entries up to ${decided.index}.`,
-      "Replace the whole folder with a complete copy of its last state. Otherwise restore a backup, or accept the loss with `quorate recover`.",
+      "Replace the whole folder with a complete copy of its last state. Otherwise restore a backup, or accept the loss with `quorate recover`. That moves all groups of this agent to a new cluster, also the sound ones.",
     );
   state.contradiction = contradiction;
   const known = contradiction?.decided ?? decided;
