@@ -125,9 +125,34 @@ describe("logged time", () => {
     primary.propose("next");
     primary.settle();
     const proposed = primary.sentOf("prePrepare").at(-1)!;
-    expect(proposed.batch.time).toBe(time);
     member.clearSent().receive(0, proposed);
     expect(accepted(member)).toEqual([2]);
+    expect(entryTime(member.decide(2, proposed.batch).entries.at(-1)!, 0)).toBe(time);
+  });
+
+  test("B15: is right again once the primary's clock is, although it has proposed a batch an hour ahead", () => {
+    const primary = TestMember.woken({ place: 0 });
+    for (const wallErrorMs of [3_600_000, 0]) {
+      primary.wallErrorMs = wallErrorMs;
+      primary.propose("x");
+      primary.settle();
+    }
+    const { batch } = primary.sentOf("prePrepare").find(({ sequence }) => sequence === 2)!;
+    expect(batch.time).toBeLessThan(primary.now.wall + clockDifference);
+  });
+
+  test("B32: has a no-op in each batch until the first one is executed, because a view change may drop that", () => {
+    const primary = TestMember.woken({ place: 0 });
+    const order = (): Batch => {
+      primary.propose("x");
+      primary.settle();
+      return primary.sentOf("prePrepare").at(-1)!.batch;
+    };
+    primary.decide(1, order()).settle();
+    primary.wallErrorMs = 60_000;
+    const [first, second] = [order(), order()];
+    primary.decide(2, first).settle();
+    expect([first, second, order()].map(({ setsClock }) => setsClock)).toEqual([true, true, false]);
   });
 
   test("B32: jumps only with a no-op if the primary's clock is set back and then corrected", () => {

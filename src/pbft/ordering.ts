@@ -41,7 +41,7 @@ export function order(state: PbftState): void {
     const sequence = (state.proposedThrough + 1) as Sequence;
     state.proposedThrough = sequence;
     pace.proposed(sequence, bytesOf(requests), state.now.monotonic);
-    const batch = stamped(state, requests);
+    const batch = stamped(state, sequence, requests);
     const digest = state.digests.ofBatch(batch);
     const signature = state.sign("prePrepare", state.view, sequence, digest);
     accept(state, sequence, { view: state.view, batch, digest, proposed: signature });
@@ -66,20 +66,26 @@ function canPropose(state: PbftState): boolean {
   return next <= state.high && next - state.executed <= state.limits.inFlightBatchesMax;
 }
 
-function stamped(state: PbftState, requests: readonly Request[]): Batch {
-  const { clock } = state;
-  const isNew = clock === undefined || clock.mustBeSet(state.now);
-  state.clock ??= new LeaderClock(state.position.time, state.now);
-  if (isNew) state.clock.set(state.now);
-  // Backups refuse a time far ahead of their clocks. So logged time stands still if a faulty primary pushed it ahead, or our
-  // wall clock was set back. We limit the clock itself, so that a corrected wall clock causes a no-op (B32).
-  state.clock.limitTo(state.now.wall + clockDifference / 2, state.now);
-  return {
-    view: state.view,
-    time: Math.max(state.newestTime, state.clock.stamp(state.now)),
-    setsClock: isNew,
-    requests,
-  };
+function stamped(state: PbftState, sequence: Sequence, requests: readonly Request[]): Batch {
+  const { now } = state;
+  const mustBeSet = state.clock?.mustBeSet(now) ?? true;
+  const clock = (state.clock ??= new LeaderClock(newestTime(state), now));
+  if (mustBeSet) {
+    clock.set(now);
+    state.clockSetAt = sequence;
+  }
+  // Backups refuse a time far ahead of their clocks. If logged time is further ahead, it stands still: it never falls.
+  // We limit the clock itself, so that a corrected wall clock causes a no-op (B32).
+  clock.limitTo(now.wall + clockDifference / 2, now);
+  // A view change may drop the batch that sets the clock, and keep a later one (B32).
+  const setsClock = state.executed < state.clockSetAt;
+  return { view: state.view, time: clock.stamp(now), setsClock, requests };
+}
+
+/** Includes the batches of earlier views that are not decided: a later view may still put one of them after ours. */
+function newestTime({ position, slots, executed }: PbftState): number {
+  const open = [...slots.values()].filter(({ sequence }) => sequence > executed);
+  return Math.max(position.time, ...open.map(({ accepted }) => accepted?.batch.time ?? 0));
 }
 
 // ── all members ──
@@ -173,7 +179,7 @@ function isAcceptable(state: PbftState, batch: Batch): boolean {
 }
 
 /**
- * The time must be close to this member's clock, or be logged time that an earlier primary pushed ahead. If we accepted
+ * The time must be close to this member's clock, or not after logged time: earlier versions stamp that if it is ahead. If we accepted
  * old times, logged time could stand still and leases would never expire. But a large batch may be long on its way, so
  * its age counts from when this member first saw the newest of its requests (B22).
  */
@@ -181,7 +187,7 @@ function isTimely(state: PbftState, { time, requests }: Batch): boolean {
   const { wall, monotonic } = state.now;
   const since = Math.max(...requests.map((request) => waitingCopy(state, request)?.since ?? monotonic));
   const seen = wall - (monotonic - since);
-  return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.newestTime);
+  return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.position.time);
 }
 
 /** The same request with the same commands, if it waits here. */

@@ -64,7 +64,6 @@ function foldAccepted(state: PbftState, record: AcceptedRecord, number: RecordNu
   const { view, sequence, batch, proposed } = record;
   if (sequence <= state.low) return;
   const slot = state.slot(sequence);
-  state.newestTime = Math.max(state.newestTime, batch.time);
   assert(slot.accepted === undefined || slot.accepted.view < view, "B2: one batch for a number in each view");
   slot.accept({ view, batch, digest: state.digests.ofBatch(batch), proposed, record: number });
   slot.firstRecord ??= number;
@@ -94,7 +93,6 @@ function foldExecuted(state: PbftState, record: ExecutedRecord, number: RecordNu
   const index = run?.last ?? ((stamp.first - 1) as LogIndex);
   state.executed = sequence;
   state.position = { index, term: stamp.term, time: stamp.time };
-  state.newestTime = Math.max(state.newestTime, stamp.time);
   state.sinceSnapshot += run?.bytes.length ?? 0;
   state.executedRecords.push(number);
   if (sequence > state.low) {
@@ -189,7 +187,6 @@ function foldBase(state: PbftState, record: BaseRecord, number: RecordNumber): v
     state.log.reset(index, term, time);
     state.executed = sequence;
     state.position = { index, term, time };
-    state.newestTime = Math.max(state.newestTime, time);
     state.logCheckpoints = [{ sequence, index }];
     state.executedRecords = [];
     state.checkpoints.clear();

@@ -113,8 +113,6 @@ export class PbftState extends MemberState<PbftProtocol> {
   numbers: RequestNumbers[];
   /** Same as in `CheckpointContent`. */
   sinceSnapshot = 0;
-  /** Latest logged time of any batch that was accepted or executed here. */
-  newestTime = 0;
   /** In ascending order. The log has every entry after the first one. */
   logCheckpoints: LogCheckpoint[] = [];
   /** The journal record of each batch after the first of these checkpoints. */
@@ -165,6 +163,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** At the primary: the last sequence number that it assigned in this view. */
   proposedThrough = 0 as Sequence;
   clock: LeaderClock | undefined;
+  /** At the primary: the batch for which it last set its clock. */
+  clockSetAt = 0 as Sequence;
   pace: Pace = new Pace();
   /** The newest view-change message of each member, by place. */
   readonly changes: (ViewChange | undefined)[] = [];

@@ -370,7 +370,7 @@ export const pbftBugs = [
     pitfall: 52,
     bug: "logged time is whatever the primary says",
     file: "src/pbft/ordering.ts",
-    text: "return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.newestTime);",
+    text: "return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.position.time);",
     becomes: "return time >= 0;",
     test: "src/pbft/agreement.test.ts",
     title: "no batch from ten seconds ahead",
@@ -512,11 +512,22 @@ export const pbftBugs = [
     pitfall: 18,
     bug: "leases end early when the clock of a PBFT primary is set back and then corrected",
     file: "src/pbft/ordering.ts",
-    text: "state.clock.limitTo(state.now.wall + clockDifference / 2, state.now);",
+    text: "clock.limitTo(now.wall + clockDifference / 2, now);",
     becomes:
-      "const time = state.now.wall + clockDifference / 2; if (state.clock.stamp(state.now) > time) return { view: state.view, time, setsClock: isNew, requests };",
+      "const time = now.wall + clockDifference / 2; if (clock.stamp(now) > time) return { view: state.view, time, setsClock: mustBeSet, requests };",
     test: "src/pbft/attacks.test.ts",
     title: "B32: jumps only with a no-op if the primary's clock is set back and then corrected",
     unseen: "simulated PBFT clocks are off by less than 5 s",
+  },
+  {
+    pitfall: 18,
+    bug: "a PBFT view change drops the no-op of a clock that was set, and keeps the jump",
+    file: "src/pbft/ordering.ts",
+    text: "const setsClock = state.executed < state.clockSetAt;",
+    becomes: "const setsClock = mustBeSet;",
+    test: "src/pbft/attacks.test.ts",
+    title:
+      "B32: has a no-op in each batch until the first one is executed, because a view change may drop that",
+    unseen: "simulated PBFT groups have no leases",
   },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));
