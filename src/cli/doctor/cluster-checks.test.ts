@@ -130,6 +130,14 @@ describe("problems:", () => {
       ["warning: the wall clock of b is 7.20 s behind"],
     ],
     [
+      "a clock is too far off for PBFT",
+      [0, 0, 60_000].map((aheadMs, at) => running("abc"[at]!, { aheadMs, status: { mechanism: "pbft" } })),
+      [
+        "warning: the wall clock of c is 1 min 0 s ahead",
+        "problem: the wall clocks of c and b differ by 1 min 0 s, too much for PBFT",
+      ],
+    ],
+    [
       "the clock of an agent on this machine is off",
       [running("a"), running("b", { aheadMs: 3_600_000 }), running("c", { aheadMs: 3_600_200 })],
       ["warning: the wall clock of a is 60 min 0 s behind"],

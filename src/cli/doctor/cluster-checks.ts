@@ -21,6 +21,7 @@ import { findSyncTimes } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { whyNoStatus } from "../../client/diagnosis/quorum-findings.ts";
 import { grouped } from "../../platform/grouped.ts";
+import { limits } from "../../core/limits.ts";
 import { dayMs } from "../../core/time-text.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
@@ -52,6 +53,7 @@ export function clusterFindings(
   findFailedGroups(found, running);
   findSilentGroups(found, running);
   compareClocks(found, running);
+  comparePbftClocks(found, running);
   compareLoggedTimes(found, running);
   findEndingKeys(found, running);
   for (const { id, report } of running) {
@@ -301,6 +303,21 @@ function compareClocks(found: Findings, running: readonly AgentView[]): void {
       "Synchronise the clocks (chrony, systemd-timesyncd). Decisions are safe, but logged times are wrong.",
     );
   }
+}
+
+/** PBFT members refuse batches that are dated too far from their own clock (B22). */
+function comparePbftClocks(found: Findings, running: readonly AgentView[]): void {
+  const [first, ...others] = running
+    .filter(({ groups }) => [...groups.values()].some(({ mechanism }) => mechanism === "pbft"))
+    .toSorted((a, b) => b.aheadMs - a.aheadMs);
+  const last = others.at(-1);
+  if (first === undefined || last === undefined) return;
+  const byMs = first.aheadMs - last.aheadMs;
+  if (byMs <= limits.clockDifferenceMsMax) return;
+  found.problem(
+    `the wall clocks of ${first.id} and ${last.id} differ by ${duration(byMs)}, too much for PBFT`,
+    `Synchronise them. A member whose clock is more than ${duration(limits.clockDifferenceMsMax)} off counts as failed, so the group may be unable to decide.`,
+  );
 }
 
 /** Logged time never goes back, so it stays ahead after a leader's clock was corrected. */
