@@ -57,12 +57,11 @@ export function* rowsOf(
       if (isHeader(cells)) header = headerOf(cells, line, options);
       continue;
     }
-    let note = rows === 0 ? skippedLines(header, titleLines) : undefined;
-    if (!isCertain && mayBeTitle(header, cells, line, rows))
-      note ??= `Line ${header.line} is read as the header. If it is a title, remove it.`;
+    const doubt = isCertain ? undefined : doubtAbout(header, cells, line, rows);
+    const note = skippedLines(header, titleLines, rows) ?? doubt;
     yield { line, cells: cellsBelow(header, cells, line, options), note };
     rows += 1;
-    isCertain ||= rows === titleRowsMax;
+    if (rows === titleRowsMax) isCertain = true;
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
   return true;
@@ -118,16 +117,22 @@ function has(cells: readonly string[], name: string): boolean {
 }
 
 /** A warning if the file may be a plain list, and the header one of its sentences. Those have a space after each comma. */
-function skippedLines({ line, isSpaced }: Header, titleLines: number): string | undefined {
-  if (titleLines <= (isSpaced ? 0 : 1)) return undefined;
+function skippedLines({ line, isSpaced }: Header, titleLines: number, rowsAbove: number): string | undefined {
+  if (rowsAbove > 0 || titleLines <= (isSpaced ? 0 : 1)) return undefined;
   return `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
 }
 
-/** Whether this row casts doubt on the header: it has a cell `id`, follows a blank line, or is spaced differently. */
-function mayBeTitle(header: Header, cells: readonly string[], line: number, rowsAbove: number): boolean {
-  if (has(cells, "id") && !has(header.names, "id")) return true;
-  if (rowsAbove > 0) return false;
-  return line > header.line + 1 || (header.isSpaced && !cells.some((cell) => cell.startsWith(" ")));
+/** A warning if the header may be a title: a row has a cell `id`, or the first one follows a blank line or is spaced differently. */
+function doubtAbout(
+  header: Header,
+  cells: readonly string[],
+  line: number,
+  rowsAbove: number,
+): string | undefined {
+  const standsApart =
+    line > header.line + 1 || (header.isSpaced && !cells.some((cell) => cell.startsWith(" ")));
+  const isDoubtful = (rowsAbove === 0 && standsApart) || (has(cells, "id") && !has(header.names, "id"));
+  return isDoubtful ? `Line ${header.line} is read as the header. If it is a title, remove it.` : undefined;
 }
 
 /** Whether the row below a header only underlines it. */
