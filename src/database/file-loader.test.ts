@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { MemoryEngine } from "../../test/support/database-place.ts";
+import { temporaryFolder } from "../../test/support/runtime.ts";
 import { notDone } from "../core/errors.ts";
 import { groupName, logIndex } from "../core/ids.ts";
 import { FolderLock } from "../files/folder-lock.ts";
@@ -139,6 +140,13 @@ test("a new copy deletes those of killed processes, and none that is in use", as
     "hint",
     expect.stringContaining("TMPDIR"),
   );
+});
+
+test("a new copy does not delete itself if the file system's clock is behind", async () => {
+  vi.stubEnv("TMPDIR", temporaryFolder());
+  vi.spyOn(Date, "now").mockReturnValue(Date.now() + 90_000);
+  using copy = await LocalCopy.open(new MemoryEngine());
+  expect(copy.isLost).toBe(false);
 });
 
 test("E7: a takeover reads nothing more only if nothing was written since the prefetch", async () => {

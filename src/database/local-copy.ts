@@ -41,10 +41,10 @@ export class LocalCopy implements Disposable {
     let parent: string | undefined;
     try {
       mkdirSync(tmpdir(), { recursive: true });
-      parent = mkdtempSync(join(tmpdir(), prefix));
       const others = readdirSync(tmpdir()).filter((name) => name.startsWith(prefix));
       // One that can't be checked or deleted belongs to another user.
       await Promise.allSettled(others.map(async (name) => removeIfOrphan(join(tmpdir(), name))));
+      parent = mkdtempSync(join(tmpdir(), prefix));
       return new LocalCopy(engine, parent, await FolderLock.acquire(parent));
     } catch (error) {
       if (parent !== undefined) rmSync(parent, { recursive: true, force: true });
