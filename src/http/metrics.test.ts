@@ -51,6 +51,20 @@ test("an agent counts what its groups hold, also where a name has quotes", async
   ]);
 });
 
+test("tasks wait and leases expire in logged time, also if that is ahead of the agent's clock", async () => {
+  const own = await agentByHttp();
+  onTestFinished(async () => own.close());
+  const ahead = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 3_600_000);
+  await own.ask("POST", "/v1/queues/mail/tasks", { value: 1 });
+  await own.ask("PUT", "/v1/leases/one?claim=a&ttl=20s");
+  ahead.mockRestore();
+  expect(await metricsOf(own.runtime)).toContain('quorate_lease_holders{group="main"} 1\n');
+  using _ = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 30_000);
+  const text = await metricsOf(own.runtime);
+  expect(text).toContain('quorate_lease_holders{group="main"} 0\n');
+  expect(Number(/queue_wait_seconds\{.*\} (.*)/.exec(text)?.[1])).toBeGreaterThanOrEqual(30);
+});
+
 test("a scrape reports a few hundred queues at a time, so that the agent can work in between", async () => {
   const own = await agentByHttp();
   onTestFinished(async () => own.close());

@@ -10,6 +10,8 @@ import { Exposition, type Labels } from "./exposition.ts";
 import { askTable, statesOf, Tallies } from "./tallies.ts";
 
 const tallies = new WeakMap<GroupHub, Tallies>();
+/** The time of each group's last entry, and when a scrape first saw it, on `performance.now()`. */
+const lastEntries = new WeakMap<GroupHub, { readonly loggedMs: number; readonly seenMs: number }>();
 
 /** Each queue makes six series. Those of thousands in one turn would take longer than an election timeout. */
 const queuesPerPage = 250;
@@ -52,7 +54,7 @@ export async function metricsOf(agent: AgentRuntime): Promise<string> {
       return to.add("quorate_has_leader", false, { group: name });
     addGroup(to, hub, status);
     // The copy of a removed agent stays as it was, and would raise alerts for ever.
-    if (takesPart(status)) await addState(to, hub);
+    if (takesPart(status)) await addState(to, hub, loggedNowMs(hub, status));
   });
   return to.text();
 }
@@ -98,12 +100,20 @@ function lagsOf({ last, peers, standings = [] }: GroupStatus): readonly (readonl
 }
 
 /** A group need not have these machines. */
-async function addState(to: Exposition, hub: GroupHub): Promise<void> {
+async function addState(to: Exposition, hub: GroupHub, nowMs: number): Promise<void> {
   const found = tallies.get(hub) ?? new Tallies(hub);
   tallies.set(hub, found);
-  const [tallied] = await Promise.all([found.count(), addFills(to, hub)]);
+  const [tallied] = await Promise.all([found.count(nowMs), addFills(to, hub)]);
   for (const [name, count, machine] of tallied) to.add(name, count, labelsOf(hub, machine));
-  for (const machine of statesOf(hub, "queues")) await addQueues(to, hub, machine);
+  for (const machine of statesOf(hub, "queues")) await addQueues(to, hub, machine, nowMs);
+}
+
+/** Logged time stays ahead of our clock if a leader's clock once was (R98). Alerts must not be late by that much. */
+function loggedNowMs(hub: GroupHub, { loggedMs = 0 }: GroupStatus): number {
+  const known = lastEntries.get(hub);
+  const seenMs = known?.loggedMs === loggedMs ? known.seenMs : performance.now();
+  lastEntries.set(hub, { loggedMs, seenMs });
+  return Math.max(Date.now(), Math.floor(loggedMs + performance.now() - seenMs));
 }
 
 /** Unused states are left out: an agent may have thousands of groups. */
@@ -124,7 +134,7 @@ function labelsOf({ name: group, kinds }: GroupHub, machine: string): Labels {
   return { group, ...(kinds.get(machine) !== machine && { machine }) };
 }
 
-async function addQueues(to: Exposition, hub: GroupHub, machine: string): Promise<void> {
+async function addQueues(to: Exposition, hub: GroupHub, machine: string, nowMs: number): Promise<void> {
   let after: string | undefined;
   for (let pages = 0; pages < queuePagesMax; pages++) {
     const argument = { rows: queuesPerPage, ...(after !== undefined && { after }) };
@@ -134,7 +144,7 @@ async function addQueues(to: Exposition, hub: GroupHub, machine: string): Promis
       const labels = { ...labelsOf(hub, machine), queue };
       for (const [state, count] of Object.entries(counts))
         to.add("quorate_queue_tasks", count, { ...labels, state });
-      const waitMs = sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs);
+      const waitMs = sinceMs === undefined ? 0 : Math.max(0, nowMs - sinceMs);
       to.add("quorate_queue_wait_seconds", waitMs / 1000, labels);
       after = queue;
     }

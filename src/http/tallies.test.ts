@@ -18,7 +18,7 @@ test("a count continues over several scrapes, which meanwhile report the last co
       done({ kind: "reply", bytes: encodeAnswer("answered", 1, encodeWith(resultCodec, page as Json)) });
     },
   });
-  const looks = async (): Promise<number | undefined> => (await tallies.count())[0]?.[1];
+  const looks = async (): Promise<number | undefined> => (await tallies.count(0))[0]?.[1];
   expect([await looks(), await looks()]).toEqual([3, 4]);
   gates = gates.map(() => "ran");
   expect([await looks(), await looks()]).toEqual([4, 0]);
@@ -32,7 +32,7 @@ test("finished gates are not read, so they can't delay the count of those in dou
       asked.push(callCodec.decode(decodeQuestion(question).question).name);
       done({ kind: "reply", bytes: encodeAnswer("answered", 1, encodeWith(resultCodec, { gates: [] })) });
     },
-  }).count();
+  }).count(0);
   expect(asked).toEqual(["unfinished"]);
 });
 
@@ -44,6 +44,6 @@ test("the ballots of closed motions are not counted", async () => {
       asked.push(callCodec.decode(decodeQuestion(question).question).argument as Json);
       done({ kind: "reply", bytes: encodeAnswer("answered", 1, encodeWith(resultCodec, { motions: [] })) });
     },
-  }).count();
+  }).count(0);
   expect(asked).toEqual([{ open: true }]);
 });

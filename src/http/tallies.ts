@@ -65,13 +65,13 @@ class Tally<Row> {
   }
 
   /** The counts of the last complete pass. During the first pass, the counts so far. */
-  async count(hub: TallySource): Promise<readonly Count[]> {
+  async count(hub: TallySource, nowMs: number): Promise<readonly Count[]> {
     const { query, filter, rows } = this.#listing;
     for (let pages = 0; pages < pagesMax; pages++) {
       const argument = { ...filter, ...(this.#after !== undefined && { after: this.#after }) };
       const page = await askTable<Page<Row>>(hub, this.#machine, query, argument);
       if (page === undefined) return [];
-      this.#add(page[rows]!);
+      this.#add(page[rows]!, nowMs);
       this.#after = page.next;
       if (this.#after !== undefined) continue;
       this.#whole = this.#soFar;
@@ -82,8 +82,7 @@ class Tally<Row> {
     return this.#measures.map(([name], at) => [name, counts[at] ?? 0, this.#machine]);
   }
 
-  #add(rows: readonly Row[]): void {
-    const nowMs = Date.now();
+  #add(rows: readonly Row[], nowMs: number): void {
     this.#soFar = this.#measures.map(([, measure], at) =>
       rows.reduce((sum, row) => sum + measure(row, nowMs), this.#soFar[at] ?? 0),
     );
@@ -129,13 +128,13 @@ export class Tallies {
     );
   }
 
-  /** Concurrent callers share one result, so no row is counted twice. */
-  async count(): Promise<readonly Count[]> {
-    this.#counting ??= this.#count().finally(() => (this.#counting = undefined));
+  /** Concurrent callers share one result, so no row is counted twice. `nowMs` is in logged time. */
+  async count(nowMs: number): Promise<readonly Count[]> {
+    this.#counting ??= this.#count(nowMs).finally(() => (this.#counting = undefined));
     return this.#counting;
   }
 
-  async #count(): Promise<readonly Count[]> {
-    return (await Promise.all(this.#tables.map(async (table) => table.count(this.#hub)))).flat();
+  async #count(nowMs: number): Promise<readonly Count[]> {
+    return (await Promise.all(this.#tables.map(async (table) => table.count(this.#hub, nowMs)))).flat();
   }
 }
