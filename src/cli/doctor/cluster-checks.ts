@@ -332,7 +332,7 @@ function compareLoggedTimes(found: Findings, running: readonly AgentView[]): voi
   const groups = someOf([...new Set(ahead.map(({ group }) => group))]);
   found.warning(
     `the logged time of ${groups} is ${duration(ahead[0].byMs)} ahead of the agents' clocks`,
-    "If their clocks are right, a leader's was once ahead. Decisions are safe, but statements expire that much early: make them last longer. Logged time never goes back. With PBFT it stands still until the clocks catch up, and no lease or vote expires.",
+    "If their clocks are right, a leader's was once ahead. Logged time never goes back. Decisions are safe, but statements expire early, and with PBFT no lease or vote expires. See docs/operations.md#wrong-clocks.",
   );
 }
 
