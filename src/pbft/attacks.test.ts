@@ -125,15 +125,24 @@ describe("logged time", () => {
     primary.propose("next");
     primary.settle();
     const proposed = primary.sentOf("prePrepare").at(-1)!;
+    expect(proposed.batch.time).toBe(time);
     member.clearSent().receive(0, proposed);
     expect(accepted(member)).toEqual([2]);
-    expect(entryTime(member.decide(2, proposed.batch).entries.at(-1)!, 0)).toBe(time);
+  });
+
+  test("B32: starts at that of a batch that the new primary has accepted, since a later view may still decide it", () => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    const time = member.now.wall + clockDifference - 1_000_000;
+    member.receive(0, messages.prePrepare(2, { ...member.batch("open"), time })).propose("next");
+    member.receive(2, messages.viewChange(2, 2)).receive(3, messages.viewChange(3, 2)).settle();
+    expect(member.sentOf("prePrepare").at(-1)).toMatchObject({ view: 2, sequence: 1, batch: { time } });
   });
 
   test("B15: is right again once the primary's clock is, although it has proposed a batch an hour ahead", () => {
     const primary = TestMember.woken({ place: 0 });
     for (const wallErrorMs of [3_600_000, 0]) {
-      primary.wallErrorMs = wallErrorMs;
+      primary.restart().wallErrorMs = wallErrorMs;
       primary.propose("x");
       primary.settle();
     }

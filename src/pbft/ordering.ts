@@ -69,7 +69,8 @@ function canPropose(state: PbftState): boolean {
 function stamped(state: PbftState, sequence: Sequence, requests: readonly Request[]): Batch {
   const { now } = state;
   const mustBeSet = state.clock?.mustBeSet(now) ?? true;
-  const clock = (state.clock ??= new LeaderClock(newestTime(state), now));
+  if (state.clock === undefined) state.timeMin = newestTime(state);
+  const clock = (state.clock ??= new LeaderClock(state.position.time, now));
   if (mustBeSet) {
     clock.set(now);
     state.clockSetAt = sequence;
@@ -79,13 +80,21 @@ function stamped(state: PbftState, sequence: Sequence, requests: readonly Reques
   clock.limitTo(now.wall + clockDifference / 2, now);
   // A view change may drop the batch that sets the clock, and keep a later one (B32).
   const setsClock = state.executed < state.clockSetAt;
-  return { view: state.view, time: clock.stamp(now), setsClock, requests };
+  return { view: state.view, time: Math.max(state.timeMin, clock.stamp(now)), setsClock, requests };
 }
 
-/** Includes the batches of earlier views that are not decided: a later view may still put one of them after ours. */
-function newestTime({ position, slots, executed }: PbftState): number {
-  const open = [...slots.values()].filter(({ sequence }) => sequence > executed);
-  return Math.max(position.time, ...open.map(({ accepted }) => accepted?.batch.time ?? 0));
+/**
+ * Logged time, or that of an accepted batch that a later view may still put after ours (B32). Our own batches don't count: only our
+ * clock vouches for them, and it may have been wrong.
+ */
+function newestTime(state: PbftState): number {
+  let newest = state.position.time;
+  for (const { sequence, accepted } of state.slots.values()) {
+    if (sequence <= state.executed || accepted === undefined) continue;
+    const { view, time } = accepted.batch;
+    if (time > newest && primaryOf(state, view) !== state.place) newest = time;
+  }
+  return newest;
 }
 
 // ── all members ──
@@ -179,7 +188,7 @@ function isAcceptable(state: PbftState, batch: Batch): boolean {
 }
 
 /**
- * The time must be close to this member's clock, or not after logged time: earlier versions stamp that if it is ahead. If we accepted
+ * The time must be close to this member's clock, or be logged time that an earlier primary pushed ahead. If we accepted
  * old times, logged time could stand still and leases would never expire. But a large batch may be long on its way, so
  * its age counts from when this member first saw the newest of its requests (B22).
  */
@@ -187,7 +196,7 @@ function isTimely(state: PbftState, { time, requests }: Batch): boolean {
   const { wall, monotonic } = state.now;
   const since = Math.max(...requests.map((request) => waitingCopy(state, request)?.since ?? monotonic));
   const seen = wall - (monotonic - since);
-  return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.position.time);
+  return time >= seen - clockDifference && (time <= wall + clockDifference || time <= newestTime(state));
 }
 
 /** The same request with the same commands, if it waits here. */

@@ -165,6 +165,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   clock: LeaderClock | undefined;
   /** At the primary: the batch for which it last set its clock. */
   clockSetAt = 0 as Sequence;
+  /** At the primary: it dates no batch of this view earlier. */
+  timeMin = 0;
   pace: Pace = new Pace();
   /** The newest view-change message of each member, by place. */
   readonly changes: (ViewChange | undefined)[] = [];

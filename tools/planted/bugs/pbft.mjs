@@ -370,7 +370,7 @@ export const pbftBugs = [
     pitfall: 52,
     bug: "logged time is whatever the primary says",
     file: "src/pbft/ordering.ts",
-    text: "return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.position.time);",
+    text: "return time >= seen - clockDifference && (time <= wall + clockDifference || time <= newestTime(state));",
     becomes: "return time >= 0;",
     test: "src/pbft/agreement.test.ts",
     title: "no batch from ten seconds ahead",
