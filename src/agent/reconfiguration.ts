@@ -86,11 +86,11 @@ export class Reconfiguration {
 
   /** See `MemberServices.repair`. */
   repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
-    const members = this.#peers.keys.membersOf(group);
-    // The agents of our other groups can't repair one that only we are in.
-    if (members.length === 1 && members[0] === this.#asker.self) return false;
+    const { keys } = this.#peers;
+    // Neither learners nor the agents of our other groups can decide without us.
+    if (keys.isSoleVoter(this.#asker.self, group)) return false;
     // A sole founder has the addresses of later members only in its journal.
-    const seeds = members.length > 1 ? this.#seeds : [];
+    const seeds = keys.membersOf(group).length > 1 ? this.#seeds : [];
     const peers = (): string[] => [...this.#peers.network.peers.map(({ address }) => address), ...seeds];
     if (peers().length === 0) return false;
     const repair = new Repair({

@@ -99,6 +99,12 @@ export class PeerKeys {
     return [...(this.#groups.get(group)?.members.keys() ?? [])];
   }
 
+  isSoleVoter(agent: AgentId, group: GroupName): boolean {
+    const learners = this.#groups.get(group)?.learners ?? [];
+    const voters = this.membersOf(group).filter((id) => !learners.includes(id));
+    return voters.length === 1 && voters[0] === agent;
+  }
+
   /** Whether the peer was a member, and no group has it any more. */
   wasRemoved(peer: AgentId): boolean {
     return this.#everMembers.has(peer) && this.#keysInGroups(peer).length === 0;
@@ -142,10 +148,11 @@ export class PeerKeys {
 
   /**
    * A group must keep its founders' keys after a restart, also before the program has opened it again. Each write covers all
-   * groups, so we delay it by a millisecond per group: programs create thousands in a row.
+   * groups, so we delay it by a millisecond per group: programs create thousands in a row. A group of one
+   * matters only beside others, whose members can't repair it.
    */
   #founded(founders: number): void {
-    if (founders <= 1) return;
+    if (founders <= 1 && !existsSync(this.#path)) return;
     this.#isStale = true;
     this.#timer ??= setTimeout(this.#flush, this.#groups.size).unref();
   }

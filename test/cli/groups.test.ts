@@ -158,15 +158,16 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     const { place, a, joinAs, quorate } = await setUp();
     const b = await joinAs("b", { joining: true });
     await quorate("members", "add", b.named);
+    await a.open("late").state.map.put("k", 1, slow);
     await a.agent.close();
-    writeFileSync(join(place.folder, "a", "decided.json"), '{"orders":{"index":999,"term":1}}');
+    writeFileSync(join(place.folder, "a", "decided.json"), '{"late":{"index":999,"term":1}}');
     await using agent = await Agent.start({
       id: "a",
       dataDir: join(place.folder, "a"),
       listen: a.agent.address,
     });
     await agent.group("main", { ...kind, members: ["a"] }).state.map.put("k", 1, slow);
-    expect(() => agent.group("orders", { ...kind, members: ["a"] })).toThrow(/journal ends at entry/);
+    expect(() => agent.group("late", { ...kind, members: ["a"] })).toThrow(/journal ends at entry/);
   });
 
   test("a change of members names the groups that it leaves out", async () => {
