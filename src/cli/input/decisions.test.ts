@@ -257,6 +257,11 @@ describe("a file of decisions", () => {
     expect(await noteOf("By,Ann\nid,to\nx,bob")).toContain("Line 1 is read as the header");
     expect(await noteOf("By,Ann\n\nto,cents\nbob,5")).toContain("Line 1 is read as the header");
     expect(await noteOf("| field | type |\n|---|---|\n| id | text |")).toBeUndefined();
+    expect(await decisionsOf("Payments, May\n------\nid,value\np1,5")).toMatchObject([
+      { id: "p1", value: 5 },
+    ]);
+    expect(await noteOf("name,state\nbob,ID")).toBeUndefined();
+    expect(await noteOf("id,value\n\np9,5")).toBeUndefined();
     expect(await noteOf("to, cents\nbob, 5")).toBeUndefined();
     expect(await noteOf("Payments\nto,cents\nbob,5")).toBeUndefined();
   });

@@ -46,7 +46,7 @@ export function* rowsOf(
   for (const { line, cells: padded, delimiter } of cellsIn(top, rest, topLine, options)) {
     if (line === (header?.line ?? topLine) + 1 && isRule(padded, delimiter)) {
       isMarkdown = delimiter === "|";
-      isCertain = true;
+      isCertain = !mayUnderlineTitle(padded, delimiter);
       continue;
     }
     if (isMarkdown && isClearRule(withoutEdges(padded)))
@@ -122,22 +122,27 @@ function skippedLines({ line, isSpaced }: Header, titleLines: number, rowsAbove:
   return `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
 }
 
-/** A warning if the header may be a title: a row has a cell `id`, or the first one follows a blank line or is spaced differently. */
+/** A warning if the header may be a title: a row begins with `id`, or the first one follows a blank line or is spaced differently. */
 function doubtAbout(
   header: Header,
   cells: readonly string[],
   line: number,
   rowsAbove: number,
 ): string | undefined {
-  const standsApart =
-    line > header.line + 1 || (header.isSpaced && !cells.some((cell) => cell.startsWith(" ")));
-  const isDoubtful = (rowsAbove === 0 && standsApart) || (has(cells, "id") && !has(header.names, "id"));
+  const isFirst = rowsAbove === 0;
+  const isDoubtful =
+    (isFirst && header.isSpaced && !cells.some((cell) => cell.startsWith(" "))) ||
+    (!has(header.names, "id") && (has(cells.slice(0, 1), "id") || (isFirst && line > header.line + 1)));
   return isDoubtful ? `Line ${header.line} is read as the header. If it is a title, remove it.` : undefined;
 }
 
 /** Whether the row below a header only underlines it. */
 function isRule(padded: readonly string[], delimiter: string): boolean {
   return delimiter === "|" ? /^[-:]+$/.test(padded.map((cell) => cell.trim()).join("")) : isClearRule(padded);
+}
+
+function mayUnderlineTitle(rule: readonly string[], delimiter: string): boolean {
+  return rule.length === 1 && delimiter !== "|";
 }
 
 /** Elsewhere, one or two dashes may stand for an empty cell. */
