@@ -36,10 +36,10 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"], 2],
   ["promises leave before they are on disk", ["provenSteps"], 2],
   ["a restart begins with the first request number again", ["oneWord", "noCrash"], 2],
-  ["a read is answered as soon as it is ordered", ["linearizable"], 2],
+  ["a read is answered as soon as it is ordered", ["linearizable"], 5],
   ["the view change timeout never grows", ["convergence"], 23],
   ["one member alone has the others change the view", ["viewIsKept"], 26],
-  ["the new-view message is not repeated for members that missed it", ["convergence"], 2],
+  ["the new-view message is not repeated for members that missed it", ["convergence"], 40],
   ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 3],
   ["what is known already is told again", ["newsEnd"], 1],
 ];

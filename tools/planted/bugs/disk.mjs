@@ -438,7 +438,7 @@ export const diskBugs = [
     pitfall: 26,
     bug: "the founders of a group are not written down",
     file: "src/files/peer-keys.ts",
-    text: "if (founders <= 1) return;",
+    text: "if (founders <= 1 && !existsSync(this.#path)) return;",
     becomes: "return;",
     unseen: "simulated agents have no file of keys",
     test: "src/files/peer-keys.test.ts",
