@@ -328,7 +328,7 @@ export class AgentRuntime {
     this.#checked.scheduler.expectTasks();
   }
 
-  /** Asks the other members to repair this agent's member of a group. False if it knows of none. */
+  /** Asks the other members to repair this agent's member of a group. False if it knows of none that could. */
   repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
     return this.#reconfiguration.repair(group, out);
   }
