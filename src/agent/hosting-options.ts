@@ -26,7 +26,7 @@ export interface HostingNetwork extends Network {
 export interface MemberServices extends Omit<OrderOptions, "forward"> {
   /**
    * Called when this member has lost data. Asks the others to remove it, calls `out` once that is committed, and then asks them
-   * to add it again. Without `out`, only asks them to add it. False if no other agent is known.
+   * to add it again. Without `out`, only asks them to add it. False if we know no agent that could.
    */
   readonly repair?: (group: GroupName, out: ((removedAt: LogEnd) => void) | undefined) => boolean;
   /** Passes an order on to the group's leader, at another agent. */
