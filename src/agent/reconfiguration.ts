@@ -90,7 +90,7 @@ export class Reconfiguration {
     // Neither learners nor the agents of our other groups can decide without us.
     if (keys.isSoleVoter(this.#asker.self, group)) return false;
     // A sole founder has the addresses of later members only in its journal.
-    const seeds = keys.membersOf(group).length > 1 ? this.#seeds : [];
+    const seeds = keys.memberCountOf(group) > 1 ? this.#seeds : [];
     const peers = (): string[] => [...this.#peers.network.peers.map(({ address }) => address), ...seeds];
     if (peers().length === 0) return false;
     const repair = new Repair({

@@ -94,15 +94,14 @@ export class PeerKeys {
     return this.#keysInGroups(agent).find((key) => key !== undefined);
   }
 
-  /** The group's last known members; may be empty for a sole founder, or in a folder of the first release. */
-  membersOf(group: GroupName): readonly AgentId[] {
-    return [...(this.#groups.get(group)?.members.keys() ?? [])];
+  /** How many members the group was last known to have; may be 0 for a sole founder, or in a folder of the first release. */
+  memberCountOf(group: GroupName): number {
+    return this.#groups.get(group)?.members.size ?? 0;
   }
 
   isSoleVoter(agent: AgentId, group: GroupName): boolean {
-    const learners = this.#groups.get(group)?.learners ?? [];
-    const voters = this.membersOf(group).filter((id) => !learners.includes(id));
-    return voters.length === 1 && voters[0] === agent;
+    const voters = votersOf(this.#groups.get(group));
+    return voters?.size === 1 && voters.has(agent);
   }
 
   /** Whether the peer was a member, and no group has it any more. */
@@ -258,8 +257,11 @@ export function votersAfterChanges(
   dataFolders: readonly string[],
   group: string,
 ): ReadonlySet<string> | undefined {
-  const newest = newestKnown(dataFolders, group);
-  return newest && new Set([...newest.members.keys()].filter((id) => !newest.learners.includes(id)));
+  return votersOf(newestKnown(dataFolders, group));
+}
+
+function votersOf(group: KnownGroup | undefined): ReadonlySet<AgentId> | undefined {
+  return group && new Set([...group.members.keys()].filter((id) => !group.learners.includes(id)));
 }
 
 /** The peers that the folder's agent would refuse with these keys. Throws `DATA_CORRUPT` and `DATA_VERSION`. */

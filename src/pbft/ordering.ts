@@ -69,8 +69,11 @@ function canPropose(state: PbftState): boolean {
 function stamped(state: PbftState, sequence: Sequence, requests: readonly Request[]): Batch {
   const { now } = state;
   const mustBeSet = state.clock?.mustBeSet(now) ?? true;
-  if (state.clock === undefined) state.timeMin = newestTime(state);
-  const clock = (state.clock ??= new LeaderClock(state.position.time, now));
+  if (state.clock === undefined) {
+    state.clock = new LeaderClock(state.position.time, now);
+    state.timeMin = newestTime(state);
+  }
+  const { clock } = state;
   if (mustBeSet) {
     clock.set(now);
     state.clockSetAt = sequence;
