@@ -59,8 +59,8 @@ test("tasks wait and leases expire in logged time, also if that is ahead of the 
   await own.ask("PUT", "/v1/leases/one?claim=a&ttl=20s");
   ahead.mockRestore();
   expect(await metricsOf(own.runtime)).toContain('quorate_lease_holders{group="main"} 1\n');
-  using _ = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 30_000);
-  const text = await metricsOf(own.runtime);
+  // A mock of `performance.now` would move the clocks of the running agents, too.
+  const text = await metricsOf(own.runtime, () => performance.now() + 30_000);
   expect(text).toContain('quorate_lease_holders{group="main"} 0\n');
   expect(Number(/queue_wait_seconds\{.*\} (.*)/.exec(text)?.[1])).toBeGreaterThanOrEqual(30);
 });

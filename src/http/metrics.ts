@@ -10,7 +10,7 @@ import { Exposition, type Labels } from "./exposition.ts";
 import { askTable, statesOf, Tallies } from "./tallies.ts";
 
 const tallies = new WeakMap<GroupHub, Tallies>();
-/** The time of each group's last entry, and when a scrape first saw it, on `performance.now()`. */
+/** The time of each group's last entry, and when a scrape first saw it, on the monotonic clock. */
 const lastEntries = new WeakMap<GroupHub, { readonly loggedMs: number; readonly seenMs: number }>();
 
 /** Each queue makes six series. Those of thousands in one turn would take longer than an election timeout. */
@@ -43,7 +43,10 @@ export async function forEachGroup(
   await inBatches(names, size, async (some) => Promise.all(some.map(async (name) => visit(name))));
 }
 
-export async function metricsOf(agent: AgentRuntime): Promise<string> {
+export async function metricsOf(
+  agent: AgentRuntime,
+  monotonicMs = (): number => performance.now(),
+): Promise<string> {
   const to = new Exposition();
   addAgent(to, agent);
   await forEachGroup([...agent.groups, ...agent.failedGroups], async (name) => {
@@ -54,7 +57,7 @@ export async function metricsOf(agent: AgentRuntime): Promise<string> {
       return to.add("quorate_has_leader", false, { group: name });
     addGroup(to, hub, status);
     // The copy of a removed agent stays as it was, and would raise alerts for ever.
-    if (takesPart(status)) await addState(to, hub, loggedNowMs(hub, status));
+    if (takesPart(status)) await addState(to, hub, loggedNowMs(hub, status, monotonicMs()));
   });
   return to.text();
 }
@@ -109,11 +112,11 @@ async function addState(to: Exposition, hub: GroupHub, nowMs: number): Promise<v
 }
 
 /** Logged time stays ahead of our clock if a leader's clock once was (R98). Alerts must not be late by that much. */
-function loggedNowMs(hub: GroupHub, { loggedMs = 0 }: GroupStatus): number {
+function loggedNowMs(hub: GroupHub, { loggedMs = 0 }: GroupStatus, monotonicMs: number): number {
   const known = lastEntries.get(hub);
-  const seenMs = known?.loggedMs === loggedMs ? known.seenMs : performance.now();
+  const seenMs = known?.loggedMs === loggedMs ? known.seenMs : monotonicMs;
   lastEntries.set(hub, { loggedMs, seenMs });
-  return Math.max(Date.now(), Math.floor(loggedMs + performance.now() - seenMs));
+  return Math.max(Date.now(), Math.floor(loggedMs + (monotonicMs - seenMs)));
 }
 
 /** Unused states are left out: an agent may have thousands of groups. */
