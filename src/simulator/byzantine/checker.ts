@@ -2,10 +2,11 @@
 import { assert } from "../../core/assert.ts";
 import { decodeText } from "../../core/text.ts";
 import { equalBytes } from "../../core/bytes.ts";
-import { entryKind, entryLength, entryPayload, entryTime } from "../../core/entry.ts";
+import { entryKind, entryLength, entryPayload } from "../../core/entry.ts";
 import type { AgentId, LogIndex, Ticket } from "../../core/ids.ts";
 import type { Request } from "../../pbft/messages.ts";
 import { Violation } from "../violation.ts";
+import type { ClockWatch } from "./clock-watch.ts";
 import type { Member } from "./member.ts";
 
 interface OpenCommand {
@@ -17,10 +18,11 @@ interface OpenCommand {
 
 export class Checker {
   readonly #liars: Pick<ReadonlySet<AgentId>, "has">;
-  readonly #timeMax: () => number;
+  readonly #clock: ClockWatch;
   /** The log of the correct members. */
   readonly #log: Uint8Array[] = [];
-  readonly #proposed = new Set<string>();
+  /** When each command was proposed, in real time. */
+  readonly #proposed = new Map<string, number>();
   /** Commands that liars have signed as their own requests. */
   readonly #ofLiars = new Set<string>();
   readonly #appliedAt = new Map<string, number>();
@@ -30,10 +32,9 @@ export class Checker {
   readonly #readable = new Set<string>();
   readonly #refused = new Set<string>();
 
-  /** `timeMax`: limit for the logged time of entries. */
-  constructor(liars: Pick<ReadonlySet<AgentId>, "has">, timeMax: () => number) {
+  constructor(liars: Pick<ReadonlySet<AgentId>, "has">, clock: ClockWatch) {
     this.#liars = liars;
-    this.#timeMax = timeMax;
+    this.#clock = clock;
   }
 
   /** Number of entries that a correct member has applied. */
@@ -43,8 +44,8 @@ export class Checker {
 
   // ── requests and reads ──
 
-  proposed(name: string): void {
-    this.#proposed.add(name);
+  proposed(name: string, at: number): void {
+    this.#proposed.set(name, at);
   }
 
   /** The member has accepted the command, so the group must execute it. */
@@ -109,13 +110,12 @@ export class Checker {
     }
     if (index !== this.length + 1) throw new Violation("stateMachineSafety", `${id} skips to ${index}`);
     this.#log.push(entry);
-    if (entryTime(entry, 0) > this.#timeMax())
-      throw new Violation("timeFlows", `the entry at ${index} is from the future`);
-    if (entryKind(entry, 0) === "command") this.#checkCommand(index, entry);
+    const name = entryKind(entry, 0) === "command" ? decodeText(entryPayload(entry, 0)) : undefined;
+    this.#clock.applied(index, entry, name === undefined ? undefined : this.#proposed.get(name));
+    if (name !== undefined) this.#checkCommand(index, name);
   }
 
-  #checkCommand(index: number, entry: Uint8Array): void {
-    const name = decodeText(entryPayload(entry, 0));
+  #checkCommand(index: number, name: string): void {
     const isOfLiar = this.#ofLiars.has(name);
     if (!isOfLiar && !this.#proposed.has(name))
       throw new Violation("validity", `no client proposed "${name}", which is at ${index}`);

@@ -6,7 +6,6 @@ import { AssertionError } from "../../core/assert.ts";
 import { encodeCommand } from "../../core/entry.ts";
 import type { AgentId, GroupName, LogIndex, Ticket } from "../../core/ids.ts";
 import { MalformedError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import { Prng } from "../../core/prng.ts";
 import { encodeText } from "../../core/text.ts";
 import type { PbftProtocol } from "../../pbft/messages.ts";
@@ -15,6 +14,7 @@ import { PbftState } from "../../pbft/state.ts";
 import { EventQueue } from "../world/event-queue.ts";
 import { Violation } from "../violation.ts";
 import { Checker } from "./checker.ts";
+import { ClockWatch } from "./clock-watch.ts";
 import { asOnWire, Member, wallStart, type GroupMessage, type TakenSnapshot } from "./member.ts";
 import { SimulatedKeys } from "./simulated-keys.ts";
 import { RecordWatch } from "./record-watch.ts";
@@ -72,7 +72,7 @@ export interface Liar {
   readonly forgeSnapshot?: (taken: TakenSnapshot, to: AgentId) => TakenSnapshot;
 }
 
-/** Maximum error of a correct member's clock. */
+/** Maximum error of a clock that works. */
 export const wallErrorMax = 2_000_000;
 const storyLinesMax = 60;
 
@@ -123,8 +123,7 @@ export class ByzantineGroup {
     this.trace = options.trace && new Trace(this.events, options.trace, this.names);
     this.trace?.begin("pbft", options.seed, undefined);
     this.keys = new SimulatedKeys(this.names);
-    const timeMax = (): number => this.wall + wallErrorMax + (limits.clockDifferenceMsMax + 1) * 1000;
-    this.checker = new Checker(this.liars, timeMax);
+    this.checker = new Checker(this.liars, new ClockWatch(this));
     const state = new PbftState(this.optionsOf(this.names[0]!, this.prng));
     this.signatures = new SignatureWatch(state, this.liars);
     this.records = new RecordWatch(state, this.liars);
@@ -183,7 +182,7 @@ export class ByzantineGroup {
   proposeNamed(member: Member, names: readonly string[]): void {
     const first = this.#nextCommand;
     this.#nextCommand += names.length;
-    for (const name of names) this.checker.proposed(name);
+    for (const name of names) this.checker.proposed(name, this.events.now);
     const isTaken = member.propose(names.map((name, at) => commandOf(name, first + at)));
     if (isTaken) for (const name of names) this.checker.accepted(name, member);
   }

@@ -46,8 +46,9 @@ const encodedEvery = 16;
 
 export class Member {
   readonly id: AgentId;
-  /** Error of its wall clock, in microseconds. */
+  /** Error of its wall clock, in microseconds, and the most that it was ever ahead. */
   wallError = 0;
+  wallErrorPeak = 0;
   starts = 0;
   /** No sync ends before this time. */
   diskHangsUntil = 0;
@@ -154,6 +155,11 @@ export class Member {
   #emptyJournal(): SimulatedJournal {
     const { options, records } = this.#group;
     return new SimulatedJournal(options.segmentRecords, (record) => records.durable(this.id, record));
+  }
+
+  setClock(wallError: number): void {
+    this.wallError = wallError;
+    this.wallErrorPeak = Math.max(this.wallErrorPeak, wallError);
   }
 
   /** Suspends the process. Its inputs and timers wait. */

@@ -144,7 +144,7 @@ function drawGroup(seed: number, choices: ByzantineChoices): ByzantineGroup {
   });
   // All clocks differ.
   if (isFaulty)
-    for (const member of group.members) member.wallError = prng.between(-wallErrorMax, wallErrorMax);
+    for (const member of group.members) member.setClock(prng.between(-wallErrorMax, wallErrorMax));
   const tolerated = byzantineQuorum(members).faulty;
   const liars = choices.liars ?? (prng.chance(0.2) ? 0 : tolerated);
   // At least one correct member must remain.

@@ -118,8 +118,18 @@ function slowDisk(group: ByzantineGroup, { id }: Member, prng: Prng): void {
 }
 
 function setClock(group: ByzantineGroup, member: Member, prng: Prng): void {
-  member.wallError = prng.between(-wallErrorMax, wallErrorMax);
+  member.setClock(prng.between(-wallErrorMax, wallErrorMax));
   group.note(`the clock of ${member.id} is ${member.wallError / 1000} ms off`);
+}
+
+/** One clock, or all of them, is set so far off that backups may refuse batches. Later it is corrected. */
+function breakClocks(group: ByzantineGroup, member: Member, prng: Prng): void {
+  const error = prng.pick([-1, 1]) * prng.pick([4, 7, 12, 60, 600]) * 1_000_000;
+  for (const broken of prng.chance(0.5) ? [member] : group.members) {
+    broken.setClock(error);
+    group.note(`the clock of ${broken.id} is ${error / 1000} ms off`);
+    later(group, prng.pick([20_000, 500_000, 20_000_000]), () => setClock(group, broken, prng));
+  }
 }
 
 function resign(group: ByzantineGroup, member: Member): void {
@@ -213,6 +223,7 @@ const faults: readonly Fault[] = [
   slowLink,
   slowDisk,
   setClock,
+  breakClocks,
   resign,
   failAllPower,
 ];
@@ -262,6 +273,7 @@ export function calm(group: ByzantineGroup): void {
   group.deaf.clear();
   group.syncMicros.clear();
   for (const member of group.members) {
+    if (Math.abs(member.wallError) > wallErrorMax) member.setClock(0);
     if (member.isSuspended) member.resume();
     if (member.core === undefined) member.start();
   }

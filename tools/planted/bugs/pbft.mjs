@@ -517,7 +517,6 @@ export const pbftBugs = [
       "const time = now.wall + clockDifference / 2; if (clock.stamp(now) > time) return { view: state.view, time, setsClock: mustBeSet, requests };",
     test: "src/pbft/attacks.test.ts",
     title: "B32: jumps only with a no-op if the primary's clock is set back and then corrected",
-    unseen: "simulated PBFT clocks are off by less than 5 s",
   },
   {
     pitfall: 18,
@@ -528,6 +527,5 @@ export const pbftBugs = [
     test: "src/pbft/attacks.test.ts",
     title:
       "B32: has a no-op in each batch until the first one is executed, because a view change may drop that",
-    unseen: "simulated PBFT groups have no leases",
   },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));
