@@ -32,7 +32,7 @@ export const invariants = {
   changesAreTold: "A map watcher gets every change once, in order and with the right value.",
   timeRises: "Logged time never goes back, across leaders too (R37).",
   timeFlows:
-    "Between two commands logged time advances as the leader's monotonic clock does, unless an entry without a command is in between (R98).",
+    "Between two commands logged time advances as the leader's monotonic clock does, unless an entry without a command is in between (R98, B32).",
   sessionsLast: "A client that returns before its session expires finds its session.",
   sameContext: "A command gets the same time and random numbers on every agent.",
   leaseIsExclusive:

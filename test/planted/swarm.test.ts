@@ -35,11 +35,11 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["the last client in line gets the lease first", ["lineIsKept"], 6],
   ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"], 2],
   ["promises leave before they are on disk", ["provenSteps"], 2],
-  ["a restart begins with the first request number again", ["oneWord", "noCrash"], 2],
+  ["a restart begins with the first request number again", ["oneWord", "noCrash"], 6],
   ["a read is answered as soon as it is ordered", ["linearizable"], 5],
   ["the view change timeout never grows", ["convergence"], 23],
   ["one member alone has the others change the view", ["viewIsKept"], 26],
-  ["the new-view message is not repeated for members that missed it", ["convergence"], 40],
+  ["the new-view message is not repeated for members that missed it", ["convergence"], 50],
   ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 3],
   ["what is known already is told again", ["newsEnd"], 1],
 ];

@@ -2,26 +2,34 @@
 import { entryKind, entryTime } from "../../core/entry.ts";
 import { limits } from "../../core/limits.ts";
 import { byzantineQuorum } from "../../core/quorum.ts";
+import type { PbftRecord } from "../../pbft/messages.ts";
 import { Violation } from "../violation.ts";
 import type { ByzantineGroup } from "./group.ts";
 
 export class ClockWatch {
   readonly #group: ByzantineGroup;
   #logged = 0;
-  /** The time that leases have counted: logged time without its jumps at no-ops. */
+  /** The time that leases have counted: logged time without the jumps that B32 allows. */
   #counted = 0;
   /** Of all commands so far, the one whose lease would have aged most beyond real time. */
   #oldest = { index: 0, counted: Infinity, proposedAt: 0 };
+  /** The times of batches that a view change put after those of a later primary. B32 allows a jump to them. */
+  readonly #overtaken = new Set<number>();
 
   constructor(group: ByzantineGroup) {
     this.#group = group;
+  }
+
+  written(record: PbftRecord): void {
+    if (record.kind === "executed" && record.decision.batch.view < record.stamp.term)
+      this.#overtaken.add(record.decision.batch.time);
   }
 
   /** The first correct member applies an entry. `proposedAt`: the real time at which a client sent it, if one did. */
   applied(index: number, entry: Uint8Array, proposedAt: number | undefined): void {
     const time = entryTime(entry, 0);
     if (time > this.#timeMax()) throw new Violation("timeFlows", `the entry at ${index} is from the future`);
-    if (entryKind(entry, 0) !== "noop") this.#counted += time - this.#logged;
+    if (entryKind(entry, 0) !== "noop" && !this.#overtaken.has(time)) this.#counted += time - this.#logged;
     this.#logged = time;
     // A lying primary controls logged time.
     if (this.#group.liars.size === 0) this.#checkLeases(index, proposedAt);

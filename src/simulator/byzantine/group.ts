@@ -90,6 +90,7 @@ export class ByzantineGroup {
   readonly signatures: SignatureWatch;
   readonly records: RecordWatch;
   readonly views: ViewWatch;
+  readonly clocks: ClockWatch = new ClockWatch(this);
   /** Directions that are cut, as "from to". */
   readonly cuts: Set<string> = new Set();
   /** Kinds of messages that a member does not get. */
@@ -123,7 +124,7 @@ export class ByzantineGroup {
     this.trace = options.trace && new Trace(this.events, options.trace, this.names);
     this.trace?.begin("pbft", options.seed, undefined);
     this.keys = new SimulatedKeys(this.names);
-    this.checker = new Checker(this.liars, new ClockWatch(this));
+    this.checker = new Checker(this.liars, this.clocks);
     const state = new PbftState(this.optionsOf(this.names[0]!, this.prng));
     this.signatures = new SignatureWatch(state, this.liars);
     this.records = new RecordWatch(state, this.liars);
