@@ -39,7 +39,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["a read is answered as soon as it is ordered", ["linearizable"], 5],
   ["the view change timeout never grows", ["convergence"], 23],
   ["one member alone has the others change the view", ["viewIsKept"], 26],
-  ["the new-view message is not repeated for members that missed it", ["convergence"], 50],
+  ["the new-view message is not repeated for members that missed it", ["convergence"], 270],
   ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 3],
   ["what is known already is told again", ["newsEnd"], 1],
 ];

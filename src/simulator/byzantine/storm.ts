@@ -130,6 +130,20 @@ function breakClocks(group: ByzantineGroup, member: Member, prng: Prng): void {
     group.note(`the clock of ${broken.id} is ${error / 1000} ms off`);
     later(group, prng.pick([20_000, 500_000, 20_000_000]), () => setClock(group, broken, prng));
   }
+  if (prng.chance(0.5)) dropOneBatch(group, member);
+}
+
+/** The next batch is lost, the one after it is prepared, and then the view changes. The lost one may have set the clock (B32). */
+function dropOneBatch(group: ByzantineGroup, member: Member): void {
+  if (member.isSuspended) return;
+  group.note("a batch is lost before a view change");
+  for (const id of group.names) group.deaf.set(id, new Set(["prePrepare"]));
+  for (let turn = 0; turn < 2; turn++) {
+    group.propose(member);
+    group.run(10 * group.options.delayMicros);
+    group.deaf.clear();
+  }
+  resignAll(group);
 }
 
 function resign(group: ByzantineGroup, member: Member): void {
