@@ -39,20 +39,29 @@ export class OpensslAuthority {
     return path;
   }
 
+  /** A certificate for `key` without extensions, so it names its authority by name alone. */
+  signPlainly(key: string, name: string, days: number): string {
+    writeFileSync(join(this.#folder, "plain.key"), key);
+    this.#openssl(`req -new -key plain.key -subj /CN=${name} -out plain.csr`);
+    const signer = `-CA ${this.#name}.crt -CAkey ${this.#name}.key -CAcreateserial`;
+    return this.#openssl(`x509 -req -in plain.csr ${signer} -days ${days}`);
+  }
+
+  #openssl(words: string): string {
+    return execFileSync("openssl", words.split(" "), { cwd: this.#folder, stdio: "pipe", encoding: "utf8" });
+  }
+
   #certify(file: string, name: string, extensions: string, by: OpensslAuthority): void {
-    const openssl = (words: string): void => {
-      execFileSync("openssl", words.split(" "), { cwd: this.#folder, stdio: "pipe" });
-    };
     writeFileSync(join(this.#folder, "extensions"), extensions);
     // The LibreSSL of macOS would spell out the curve, which verifiers refuse.
-    openssl(
+    this.#openssl(
       `genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve -out ${file}.key`,
     );
-    openssl(`req -new -key ${file}.key -subj /CN=${name} -out ${file}.csr`);
+    this.#openssl(`req -new -key ${file}.key -subj /CN=${name} -out ${file}.csr`);
     const signer =
       by.#name === file
         ? `-signkey ${file}.key`
         : `-CA ${by.#name}.crt -CAkey ${by.#name}.key -CAcreateserial`;
-    openssl(`x509 -req -in ${file}.csr ${signer} -days 2 -extfile extensions -out ${file}.crt`);
+    this.#openssl(`x509 -req -in ${file}.csr ${signer} -days 2 -extfile extensions -out ${file}.crt`);
   }
 }

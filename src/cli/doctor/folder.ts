@@ -133,7 +133,7 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
   if (widest !== undefined) {
     found.warning(
       `any certificate from an authority below ${widest} is accepted`,
-      `If that is not intended, remove the certificate of ${widest} from ${credentialsFileName} on every agent: the authority below it is enough.`,
+      `If that is not intended, remove the certificate of ${widest} from ${credentialsFileName} on every agent: the authority below it is enough. Upgrade all agents and clients first: older ones need it.`,
     );
   }
   return credentials;

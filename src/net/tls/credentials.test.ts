@@ -3,7 +3,7 @@
  * would put into them; who gets in where is in `src/api/keys.test.ts`.
  */
 import { spawnSync } from "node:child_process";
-import { createPrivateKey } from "node:crypto";
+import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { chmodSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -62,6 +62,12 @@ describe("a file of keys", () => {
     const { party, options } = new Credentials(path);
     expect(party.name).toBe("a");
     expect(options.ca).toHaveLength(2);
+  });
+
+  test("may have its parts joined without line ends, with the key last", async () => {
+    const path = await (await TestKeys.make()).add("a");
+    rewrite(path, (parts) => parts.map((part) => part.trim()).toReversed());
+    expect(new Credentials(path).party.name).toBe("a");
   });
 
   test("does not trust another agent's certificate as an authority", async () => {
@@ -211,7 +217,9 @@ describe("a file of keys", () => {
 
   test.skipIf(!hasOpenssl)("whose certificate has an empty subject has no name", () => {
     const authority = new OpensslAuthority(temporaryFolder(), "root");
-    expect(new Credentials(authority.issue("", [authority], "empty")).party.name).toBe("");
+    const path = authority.issue("", [authority], "empty");
+    expect(new Credentials(path).party.name).toBe("");
+    expect(() => agentCredentials(path, "a")).toThrow("no single common name");
   });
 
   test("that expires soon is logged once, not for each connection", async () => {
@@ -239,6 +247,44 @@ describe("a file of keys", () => {
       expect.stringContaining("ends within a day, like its authority. Replace the authority"),
       expect.stringContaining("has ended, like its authority"),
     ]);
+  });
+});
+
+describe.skipIf(!hasOpenssl)("a file with certificates from plain openssl", () => {
+  const keyOn = (namedCurve: string): string =>
+    String(generateKeyPairSync("ec", { namedCurve }).privateKey.export({ type: "pkcs8", format: "pem" }));
+  const newRoot = (name = "root"): OpensslAuthority => new OpensslAuthority(temporaryFolder(), name);
+
+  function load(...parts: readonly string[]): Credentials {
+    const path = join(temporaryFolder(), "a.pem");
+    writeFileSync(path, parts.join(""));
+    return new Credentials(path);
+  }
+
+  test("is flawed if another authority of the same name signed it", () => {
+    const [root, namesake, key] = [newRoot(), newRoot(), keyOn("P-256")];
+    const { flaw } = load(key, namesake.signPlainly(key, "a", 1), root.certificate);
+    expect(flaw?.message).toContain("has issued its certificate");
+  });
+
+  test("is flawed if TLS 1.3 lacks the curve of its key", () => {
+    const root = newRoot();
+    const flaws = ["P-256", "P-384", "P-521", "secp256k1"]
+      .map(keyOn)
+      .map((key) => load(key, root.signPlainly(key, "a", 1), root.certificate).flaw?.message);
+    expect(flaws).toEqual([undefined, undefined, undefined, expect.stringContaining("secp256k1")]);
+  });
+
+  test("uses a renewal wherever it stands, but no later certificate with another name or authority", () => {
+    const [root, other, key] = [newRoot(), newRoot("other"), keyOn("P-256")];
+    const [old, renewed] = [root.signPlainly(key, "a", 1), root.signPlainly(key, "a", 5)];
+    const served = (...certificates: string[]): string =>
+      String(new X509Certificate(String(load(key, ...certificates, root.certificate).options.cert)));
+    expect([served(old, renewed), served(renewed, old)]).toEqual([renewed, renewed]);
+    expect(served(old, root.signPlainly(key, "b", 5), other.signPlainly(key, "a", 5))).toBe(old);
+    onTestFinished(() => void vi.useRealTimers());
+    vi.setSystemTime(Date.now() - 60_000);
+    expect(served(old, renewed)).toBe(old);
   });
 });
 

@@ -27,6 +27,8 @@ export const nobody: Party = { name: "", isAgent: false };
 const serverUse = "1.3.6.1.5.5.7.3.1";
 /** Extended key usage "TLS client": clients and agents need it to dial. */
 const clientUse = "1.3.6.1.5.5.7.3.2";
+/** The curves of ECDSA in TLS 1.3 (RFC 8446, 4.2.3), as OpenSSL calls them. */
+const tlsCurves = new Set(["prime256v1", "secp384r1", "secp521r1"]);
 /** We log once a day that a certificate expires, starting this many days before. */
 export const warningDays = 30;
 
@@ -264,6 +266,12 @@ function flawOf(path: string, own: X509Certificate, hasIssuer: boolean): Quorate
       `The certificate in ${path} lacks the extended key usage "client", so no agent lets it in.`,
       'Get one with "server" and "client" for an agent, or with "client" alone for a client.',
     );
+  const curve = own.publicKey.asymmetricKeyDetails?.namedCurve;
+  if (curve !== undefined && !tlsCurves.has(curve))
+    return badOption(
+      `The key in ${path} is on the curve ${curve}, which TLS 1.3 lacks.`,
+      "Get one on P-256.",
+    );
   // Agents all trust the same authorities. A client needs only that of the agents.
   if (hasIssuer || !partyOf(own).isAgent) return undefined;
   return badOption(
@@ -280,7 +288,7 @@ export function distrust(why: string, clock: "its clock" | "the clock here"): st
 }
 
 function whose({ name, isAgent }: Party): string {
-  return `${isAgent ? "agent" : "the client"} ${name}`;
+  return `${isAgent ? "agent" : "the client"} ${name || "(no single common name)"}`;
 }
 
 /** Also true for a link that leads nowhere, as to a secret that is not mounted: its agent must not start without TLS. */
@@ -315,7 +323,7 @@ function read(path: string): LoadedKeys {
   const text = textOf(path);
   const key = keyIn(path, text);
   const certificates = certificatesIn(path, text);
-  const own = certificates.find((certificate) => certificate.checkPrivateKey(key));
+  const own = certificateFor(key, certificates);
   if (own === undefined) {
     throw badOption(
       `No certificate in ${path} fits the private key there.`,
@@ -349,7 +357,8 @@ function read(path: string): LoadedKeys {
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
   // A certificate is valid only as long as its authority, or a renewed copy of that.
-  const issuers = believed.filter((one) => own.checkIssued(one));
+  // `checkIssued` checks no signature, so another authority of the same name may pass it.
+  const issuers = believed.filter((one) => own.checkIssued(one) && own.verify(one.publicKey));
   const [ownEndMs, issuersEndMs] = [Date.parse(own.validTo), lastEndOf(issuers)];
   return {
     text,
@@ -362,6 +371,21 @@ function read(path: string): LoadedKeys {
     options,
     context: contextOf(path, options),
   };
+}
+
+/** The first certificate for the key, or its latest renewal that is valid already: people append those. */
+function certificateFor(
+  key: KeyObject,
+  certificates: readonly X509Certificate[],
+): X509Certificate | undefined {
+  let own: X509Certificate | undefined;
+  for (const one of certificates.filter((certificate) => certificate.checkPrivateKey(key))) {
+    own ??= one;
+    const isCopy = one.subject === own.subject && one.issuer === own.issuer;
+    const lastsLonger = Date.parse(one.validTo) > Date.parse(own.validTo);
+    if (isCopy && lastsLonger && Date.parse(one.validFrom) <= Date.now()) own = one;
+  }
+  return own;
 }
 
 /** The top of a chain, in whatever order the file has it. A renewed copy of an authority is not below the old one. */
@@ -458,7 +482,7 @@ function keyIn(path: string, text: string): KeyObject {
   }
   try {
     // Deno reads only a text that has nothing but the key.
-    const [block = text] = /^-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*PRIVATE KEY-----/m.exec(text) ?? [];
+    const [block = text] = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*PRIVATE KEY-----/.exec(text) ?? [];
     return createPrivateKey(block);
   } catch (cause) {
     throw badOption(
