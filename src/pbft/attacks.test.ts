@@ -139,6 +139,19 @@ describe("logged time", () => {
     expect(member.sentOf("prePrepare").at(-1)).toMatchObject({ view: 2, sequence: 1, batch: { time } });
   });
 
+  test("B32: does so, too, if the member has since accepted another batch for that number", () => {
+    const member = TestMember.woken({ place: 2 });
+    const { messages } = member;
+    const time = member.now.wall + clockDifference - 1_000_000;
+    member.receive(0, messages.prePrepare(2, { ...member.batch("open"), time }));
+    const changes = [0, 1, 3].map((place) => ({ place, change: messages.viewChange(place, 2) }));
+    member.receive(1, messages.newView(2, changes));
+    member.receive(1, messages.prePrepare(2, member.batch("other", 2), 2)).propose("next");
+    expect(accepted(member)).toEqual([2, 2]);
+    member.receive(0, messages.viewChange(0, 3)).receive(3, messages.viewChange(3, 3)).settle();
+    expect(member.sentOf("prePrepare").at(-1)).toMatchObject({ view: 3, sequence: 1, batch: { time } });
+  });
+
   test("B15: is right again once the primary's clock is, although it has proposed a batch an hour ahead", () => {
     const primary = TestMember.woken({ place: 0 });
     for (const wallErrorMs of [3_600_000, 0]) {

@@ -92,10 +92,10 @@ function stamped(state: PbftState, sequence: Sequence, requests: readonly Reques
  */
 function newestTime(state: PbftState): number {
   let newest = state.position.time;
-  for (const { sequence, accepted } of state.slots.values()) {
-    if (sequence <= state.executed || accepted === undefined) continue;
-    const { view, time } = accepted.batch;
-    if (time > newest && primaryOf(state, view) !== state.place) newest = time;
+  for (const { sequence, everAccepted } of state.slots.values()) {
+    if (sequence <= state.executed) continue;
+    for (const { batch } of everAccepted)
+      if (batch.time > newest && primaryOf(state, batch.view) !== state.place) newest = batch.time;
   }
   return newest;
 }
