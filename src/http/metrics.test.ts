@@ -65,6 +65,18 @@ test("tasks wait and leases expire in logged time, also if that is ahead of the 
   expect(Number(/queue_wait_seconds\{.*\} (.*)/.exec(text)?.[1])).toBeGreaterThanOrEqual(30);
 });
 
+test("a PBFT lease stays held while logged time waits for the agent's clock", async () => {
+  const own = await agentByHttp();
+  onTestFinished(async () => own.close());
+  const ahead = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 3_600_000);
+  await own.ask("PUT", "/v1/leases/one?group=signed&claim=a&ttl=20s");
+  ahead.mockRestore();
+  for (const laterMs of [0, 30_000]) {
+    const text = await metricsOf(own.runtime, () => performance.now() + laterMs);
+    expect(text).toContain('quorate_lease_holders{group="signed"} 1\n');
+  }
+});
+
 test("a scrape reports a few hundred queues at a time, so that the agent can work in between", async () => {
   const own = await agentByHttp();
   onTestFinished(async () => own.close());

@@ -112,7 +112,9 @@ async function addState(to: Exposition, hub: GroupHub, nowMs: number): Promise<v
 }
 
 /** Logged time stays ahead of our clock if a leader's clock once was (R98). Alerts must not be late by that much. */
-function loggedNowMs(hub: GroupHub, { loggedMs = 0 }: GroupStatus, monotonicMs: number): number {
+function loggedNowMs(hub: GroupHub, { loggedMs = 0, mechanism }: GroupStatus, monotonicMs: number): number {
+  // With PBFT it stands still until the clocks catch up.
+  if (mechanism === "pbft") return Math.max(Date.now(), loggedMs);
   const known = lastEntries.get(hub);
   const seenMs = known?.loggedMs === loggedMs ? known.seenMs : monotonicMs;
   lastEntries.set(hub, { loggedMs, seenMs });
