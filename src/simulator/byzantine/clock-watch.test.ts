@@ -18,8 +18,7 @@ function jump(kind: "command" | "noop", batchView: number): void {
     clocks.applied(index, entry, 0);
   };
   apply(1, "command", wallStart);
-  const decision = { batch: { view: batchView, time: second } };
-  clocks.written({ kind: "executed", decision, stamp: { term: 2 } } as PbftRecord);
+  clocks.written({ kind: "accepted", batch: { view: batchView, time: second } } as PbftRecord);
   apply(2, kind, second);
 }
 
