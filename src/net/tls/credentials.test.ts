@@ -286,6 +286,21 @@ describe.skipIf(!hasOpenssl)("a file with certificates from plain openssl", () =
     vi.setSystemTime(Date.now() - 60_000);
     expect(served(old, renewed)).toBe(old);
   });
+
+  test("uses an appended renewal once that is valid, although the file does not change again", () => {
+    const [root, key] = [newRoot(), keyOn("P-256")];
+    const parts = [key, root.signPlainly(key, "a", 1), root.signPlainly(key, "a", 5), root.certificate];
+    const nowMs = Date.now();
+    onTestFinished(() => void vi.useRealTimers());
+    vi.setSystemTime(nowMs - 60_000);
+    const credentials = load(...parts);
+    credentials.refresh();
+    expect(Math.round(credentials.daysLeft)).toBe(1);
+    vi.setSystemTime(nowMs);
+    credentials.refresh();
+    // It ends with its authority.
+    expect(Math.round(credentials.daysLeft)).toBe(2);
+  });
 });
 
 test("an expired certificate is rejected in the same words for a minute, so that logs can skip the repeats", () => {

@@ -40,6 +40,8 @@ interface LoadedKeys {
   readonly startsAtMs: number;
   readonly endsAtMs: number;
   readonly endsWithAuthority: boolean;
+  /** When the next certificate in the file becomes valid, which may be a renewal. */
+  readonly changesAtMs: number;
   /** Why agents refuse the certificate on any day. */
   readonly flaw: QuorateError | undefined;
   readonly widest: string | undefined;
@@ -64,7 +66,7 @@ export class Credentials {
   /** Tells one state of the file from another. */
   #stamp: string;
   /** When to take the keys that wait in the file. */
-  #rereadAtMs = Infinity;
+  #rereadAtMs: number;
   #warnedAtMs = 0;
   readonly #renewed: (() => void)[] = [];
 
@@ -78,6 +80,7 @@ export class Credentials {
     this.#logger = logger;
     this.#stamp = stampOf(path);
     this.#held = this.#read(path);
+    this.#rereadAtMs = this.#held.changesAtMs;
     const { flaw } = this;
     if (flaw !== undefined) logger.warn(flaw.message);
     this.#warn();
@@ -148,8 +151,9 @@ export class Credentials {
     this.#rereadAtMs = Infinity;
     try {
       const held = this.#read(this.path);
+      this.#rereadAtMs = held.changesAtMs;
       // Some programs rewrite the file with the same content.
-      if (held.text === this.#held.text) return;
+      if (held.text === this.#held.text && held.options.cert === this.#held.options.cert) return;
       const { name, isAgent } = this.party;
       if (held.party.name !== name || held.party.isAgent !== isAgent) {
         throw badOption(`${this.path} has the keys of ${whose(held.party)} now.`, "Put back its own.");
@@ -163,13 +167,10 @@ export class Credentials {
           "Make another one with `quorate keys`.",
         );
       }
-      if (held.startsAtMs > Date.now()) {
-        this.#rereadAtMs = held.startsAtMs;
-        throw notValidYet(this.path, held);
-      }
+      if (held.startsAtMs > Date.now()) throw notValidYet(this.path, held);
       if (held.flaw !== undefined && this.#held.flaw === undefined && this.daysLeft > 0) {
         // Switch once the old keys expire: flawed keys can still serve clients, and expired ones can't.
-        this.#rereadAtMs = this.endsAtMs;
+        this.#rereadAtMs = Math.min(held.changesAtMs, this.endsAtMs);
         throw held.flaw;
       }
       this.#held = held;
@@ -323,7 +324,8 @@ function read(path: string): LoadedKeys {
   const text = textOf(path);
   const key = keyIn(path, text);
   const certificates = certificatesIn(path, text);
-  const own = certificateFor(key, certificates);
+  const nowMs = Date.now();
+  const own = certificateFor(key, certificates, nowMs);
   if (own === undefined) {
     throw badOption(
       `No certificate in ${path} fits the private key there.`,
@@ -357,8 +359,7 @@ function read(path: string): LoadedKeys {
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
   // A certificate is valid only as long as its authority, or a renewed copy of that.
-  // `checkIssued` checks no signature, so another authority of the same name may pass it.
-  const issuers = believed.filter((one) => own.checkIssued(one) && own.verify(one.publicKey));
+  const issuers = believed.filter((one) => isIssuedBy(own, one));
   const [ownEndMs, issuersEndMs] = [Date.parse(own.validTo), lastEndOf(issuers)];
   return {
     text,
@@ -366,6 +367,7 @@ function read(path: string): LoadedKeys {
     startsAtMs: Math.max(Date.parse(own.validFrom), firstStartOf(issuers)),
     endsAtMs: Math.min(ownEndMs, issuersEndMs),
     endsWithAuthority: issuersEndMs <= ownEndMs,
+    changesAtMs: nextStartOf(certificates, nowMs),
     flaw: flawOf(path, own, issuers.length > 0),
     widest: widestOf(believed),
     options,
@@ -377,13 +379,14 @@ function read(path: string): LoadedKeys {
 function certificateFor(
   key: KeyObject,
   certificates: readonly X509Certificate[],
+  nowMs: number,
 ): X509Certificate | undefined {
   let own: X509Certificate | undefined;
   for (const one of certificates.filter((certificate) => certificate.checkPrivateKey(key))) {
     own ??= one;
     const isCopy = one.subject === own.subject && one.issuer === own.issuer;
     const lastsLonger = Date.parse(one.validTo) > Date.parse(own.validTo);
-    if (isCopy && lastsLonger && Date.parse(one.validFrom) <= Date.now()) own = one;
+    if (isCopy && lastsLonger && Date.parse(one.validFrom) <= nowMs) own = one;
   }
   return own;
 }
@@ -391,7 +394,7 @@ function certificateFor(
 /** The top of a chain, in whatever order the file has it. A renewed copy of an authority is not below the old one. */
 function widestOf(authorities: readonly X509Certificate[]): string | undefined {
   const above = (one: X509Certificate): X509Certificate[] =>
-    authorities.filter((other) => other.subject !== one.subject && one.checkIssued(other));
+    authorities.filter((other) => other.subject !== one.subject && isIssuedBy(one, other));
   const signers = authorities.flatMap(above);
   const top = signers.find((one) => above(one).length === 0) ?? signers[0];
   return top && partyOf(top).name;
@@ -409,6 +412,16 @@ function firstStartOf(authorities: readonly X509Certificate[]): number {
   return authorities.length > 0 ? Math.min(...authorities.map(({ validFrom }) => Date.parse(validFrom))) : 0;
 }
 
+/** When the next of these certificates becomes valid; never if all have started. */
+function nextStartOf(certificates: readonly X509Certificate[], nowMs: number): number {
+  return Math.min(...certificates.map(({ validFrom }) => Date.parse(validFrom)).filter((ms) => ms > nowMs));
+}
+
+/** `checkIssued` checks no signature, so another authority of the same name may pass it. */
+function isIssuedBy(certificate: X509Certificate, authority: X509Certificate): boolean {
+  return certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
+}
+
 function readTrust(path: string): LoadedKeys {
   const text = textOf(path);
   const authorities = text.includes("PRIVATE KEY") ? [] : certificatesIn(path, text);
@@ -424,6 +437,7 @@ function readTrust(path: string): LoadedKeys {
     startsAtMs: firstStartOf(authorities),
     endsAtMs: lastEndOf(authorities),
     endsWithAuthority: true,
+    changesAtMs: nextStartOf(authorities, Date.now()),
     flaw: undefined,
     widest: undefined,
     options,
