@@ -54,7 +54,7 @@ const declared = {
   checkpointSequencesMax: 64,
   /** Checkpoints from one snapshot to the next, however few bytes their entries have. At most as many stay in the journal before the newest snapshot. */
   snapshotCheckpointsMax: 1024,
-  /** Batches that a primary has in flight. */
+  /** Batches that a primary has in flight. All members need the same value, because the next primary pads that far (B32). */
   inFlightBatchesMax: 8,
   /** wire: Requests in one batch. A batch with more is malformed. */
   requestsPerBatchMax: 256,

@@ -3,6 +3,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { concatBytes, entryTime, limits, type Sequence } from "../core/index.ts";
+import { bytesOf } from "./batches.ts";
 import type { Batch } from "./messages.ts";
 import { statusMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 import { status } from "./test-messages.ts";
@@ -125,31 +126,41 @@ describe("logged time", () => {
     primary.propose("next");
     primary.settle();
     const proposed = primary.sentOf("prePrepare").at(-1)!;
-    expect(proposed.batch.time).toBe(time);
     member.clearSent().receive(0, proposed);
     expect(accepted(member)).toEqual([2]);
+    expect(entryTime(member.decide(2, proposed.batch).entries.at(-1)!, 0)).toBe(time);
   });
 
-  test("B32: starts at that of a batch that the new primary has accepted, since a later view may still decide it", () => {
-    const member = TestMember.woken();
+  test("B32: can't jump to a batch of an earlier view after a new primary's commands: padding takes all its possible numbers", () => {
+    const member = TestMember.woken({ limits: { inFlightBatchesMax: 3 } });
     const { messages } = member;
-    const time = member.now.wall + clockDifference - 1_000_000;
-    member.receive(0, messages.prePrepare(2, { ...member.batch("open"), time })).propose("next");
     member.receive(2, messages.viewChange(2, 2)).receive(3, messages.viewChange(3, 2)).settle();
-    expect(member.sentOf("prePrepare").at(-1)).toMatchObject({ view: 2, sequence: 1, batch: { time } });
+    expect(member.sentOf("prePrepare"), "while no request waits").toEqual([]);
+    member.propose("x");
+    member.settle();
+    const proposed = member.sentOf("prePrepare");
+    // The first primary had executed nothing, so its batches have the numbers 1 to 3.
+    expect(proposed.map(({ sequence, batch }) => [sequence, bytesOf(batch.requests) > 0])).toEqual([
+      [1, false],
+      [2, false],
+      [3, true],
+    ]);
   });
 
-  test("B32: does so, too, if the member has since accepted another batch for that number", () => {
-    const member = TestMember.woken({ place: 2 });
+  test("B32: a new primary pads after a restart, too, and a backup executes that without any command", () => {
+    const options = { limits: { inFlightBatchesMax: 3 } };
+    const member = TestMember.woken(options);
     const { messages } = member;
-    const time = member.now.wall + clockDifference - 1_000_000;
-    member.receive(0, messages.prePrepare(2, { ...member.batch("open"), time }));
-    const changes = [0, 1, 3].map((place) => ({ place, change: messages.viewChange(place, 2) }));
-    member.receive(1, messages.newView(2, changes));
-    member.receive(1, messages.prePrepare(2, member.batch("other", 2), 2)).propose("next");
-    expect(accepted(member)).toEqual([2, 2]);
-    member.receive(0, messages.viewChange(0, 3)).receive(3, messages.viewChange(3, 3)).settle();
-    expect(member.sentOf("prePrepare").at(-1)).toMatchObject({ view: 3, sequence: 1, batch: { time } });
+    member.receive(2, messages.viewChange(2, 2)).receive(3, messages.viewChange(3, 2)).settle();
+    const newView = member.sentOf("newView")[0]!;
+    member.restart().propose("x");
+    const backup = TestMember.woken({ ...options, place: 2, messages }).receive(1, newView);
+    member.settle();
+    const proposed = member.sentOf("prePrepare");
+    for (const message of proposed) backup.receive(1, message);
+    expect(accepted(backup)).toEqual([1, 2, 3]);
+    for (const { sequence, batch } of proposed) backup.decide(sequence, batch, 2);
+    expect(backup.texts).toEqual(["x"]);
   });
 
   test("B15: is right again once the primary's clock is, although it has proposed a batch an hour ahead", () => {

@@ -36,6 +36,8 @@ export function execute(state: PbftState, decision: Decision): void {
     state.failedViews = Math.min(state.failedViews, isYoung ? youngViewDoublings : 0);
     state.forwardPause = state.forwardAfter;
   }
+  // Waiting requests can't come before the padding, so it must not use up their timeout.
+  if (batch.view === state.view && sequence < state.requestsFrom) state.progressAt = state.now.monotonic;
   const own = batch.requests.filter(({ proposer }) => proposer === state.place);
   // Our later requests only wait their turn, and copies would delay them further (B26).
   const [oldest] = state.requests.of(state.place);

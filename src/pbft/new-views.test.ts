@@ -14,6 +14,9 @@ import type {
 } from "./messages.ts";
 import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 
+/** A new primary's first batches only take up numbers (B32). */
+const padding = { batch: { requests: [{ number: 0 }] } };
+
 /**
  * Two members send these view changes. The real member, the primary of that view, has nothing prepared, and starts the
  * view.
@@ -114,7 +117,7 @@ describe("what a new view re-proposes", () => {
   });
 
   test("comes first: a primary that lacks one of the batches orders no request, which may be in it", () => {
-    const member = TestMember.woken();
+    const member = TestMember.woken({ limits: { inFlightBatchesMax: 2 } });
     const { messages } = member;
     const [old, fresh] = [messages.request(3, "old"), messages.request(3, "fresh")];
     const batch = member.batch([old]);
@@ -123,7 +126,11 @@ describe("what a new view re-proposes", () => {
     for (const request of [old, fresh]) member.receive(3, { kind: "request", request });
     expect(member.sentOf("prePrepare")).toEqual([]);
     member.receive(2, { kind: "batchAnswer", sequence: member.sentOf("batchRequest")[0]!.sequence, batch });
-    expect(member.sentOf("prePrepare")).toMatchObject([{ sequence: 2, batch: { requests: [fresh] } }]);
+    member.decide(1, batch, 2);
+    expect(member.sentOf("prePrepare")).toMatchObject([
+      padding,
+      { sequence: 3, batch: { requests: [fresh] } },
+    ]);
   });
 
   test("only what valid view changes prove: with fewer than a quorum of them, the primary waits", () => {
@@ -264,7 +271,7 @@ describe("a backup in a new view", () => {
   });
 
   test("pitfall 38: orders waiting requests as the new primary, from the first free number", () => {
-    const member = TestMember.woken();
+    const member = TestMember.woken({ limits: { inFlightBatchesMax: 2 } });
     const { messages } = member;
     const request = messages.request(3, "x");
     member
@@ -273,7 +280,8 @@ describe("a backup in a new view", () => {
     member.advance(viewChangeTimeoutMs - 50);
     for (const place of [2, 3]) member.receive(place, messages.viewChange(place, 2));
     expect(member.sentOf("prePrepare")).toMatchObject([
-      { view: 2, sequence: 1, batch: { requests: [request] } },
+      padding,
+      { view: 2, sequence: 2, batch: { requests: [request] } },
     ]);
   });
 });

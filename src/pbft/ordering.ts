@@ -3,6 +3,7 @@
  */
 import {
   assert,
+  emptyBytes,
   entryLength,
   entryPayload,
   equalBytes,
@@ -33,12 +34,12 @@ export function order(state: PbftState): void {
   const { pace } = state;
   pace.executedThrough(state.executed, state.now.monotonic);
   while (canPropose(state)) {
-    const requests = state.requests.takeBatch(
-      pace.roomWithin(state.forwardAfter),
-      pace.isIdle ? Infinity : pace.room,
-    );
-    if (requests.length === 0) return;
     const sequence = (state.proposedThrough + 1) as Sequence;
+    const requests =
+      sequence < state.requestsFrom
+        ? padding(state)
+        : state.requests.takeBatch(pace.roomWithin(state.forwardAfter), pace.isIdle ? Infinity : pace.room);
+    if (requests.length === 0) return;
     state.proposedThrough = sequence;
     pace.proposed(sequence, bytesOf(requests), state.now.monotonic);
     const batch = stamped(state, sequence, requests);
@@ -66,14 +67,18 @@ function canPropose(state: PbftState): boolean {
   return next <= state.high && next - state.executed <= state.limits.inFlightBatchesMax;
 }
 
+/**
+ * The content of a batch that only takes up a number; nothing while no request waits. Backups refuse a batch without requests, so
+ * it has an empty one. No other request has the number 0.
+ */
+function padding(state: PbftState): Request[] {
+  return state.requests.isEmpty ? [] : [state.signRequest(0, emptyBytes)];
+}
+
 function stamped(state: PbftState, sequence: Sequence, requests: readonly Request[]): Batch {
   const { now } = state;
   const mustBeSet = state.clock?.mustBeSet(now) ?? true;
-  if (state.clock === undefined) {
-    state.clock = new LeaderClock(state.position.time, now);
-    state.timeMin = newestTime(state);
-  }
-  const { clock } = state;
+  const clock = (state.clock ??= new LeaderClock(state.position.time, now));
   if (mustBeSet) {
     clock.set(now);
     state.clockSetAt = sequence;
@@ -83,21 +88,7 @@ function stamped(state: PbftState, sequence: Sequence, requests: readonly Reques
   clock.limitTo(now.wall + clockDifference / 2, now);
   // A view change may drop the batch that sets the clock, and keep a later one (B32).
   const setsClock = state.executed < state.clockSetAt;
-  return { view: state.view, time: Math.max(state.timeMin, clock.stamp(now)), setsClock, requests };
-}
-
-/**
- * Logged time, or that of an accepted batch that a later view may still put after ours (B32). Our own batches don't count: only our
- * clock vouches for them, and it may have been wrong.
- */
-function newestTime(state: PbftState): number {
-  let newest = state.position.time;
-  for (const { sequence, everAccepted } of state.slots.values()) {
-    if (sequence <= state.executed) continue;
-    for (const { batch } of everAccepted)
-      if (batch.time > newest && primaryOf(state, batch.view) !== state.place) newest = batch.time;
-  }
-  return newest;
+  return { view: state.view, time: clock.stamp(now), setsClock, requests };
 }
 
 // ── all members ──
@@ -191,7 +182,7 @@ function isAcceptable(state: PbftState, batch: Batch): boolean {
 }
 
 /**
- * The time must be close to this member's clock, or be logged time that an earlier primary pushed ahead. If we accepted
+ * The time must be close to this member's clock, or not after logged time: earlier versions stamp that if it is ahead. If we accepted
  * old times, logged time could stand still and leases would never expire. But a large batch may be long on its way, so
  * its age counts from when this member first saw the newest of its requests (B22).
  */
@@ -199,7 +190,7 @@ function isTimely(state: PbftState, { time, requests }: Batch): boolean {
   const { wall, monotonic } = state.now;
   const since = Math.max(...requests.map((request) => waitingCopy(state, request)?.since ?? monotonic));
   const seen = wall - (monotonic - since);
-  return time >= seen - clockDifference && (time <= wall + clockDifference || time <= newestTime(state));
+  return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.position.time);
 }
 
 /** The same request with the same commands, if it waits here. */

@@ -5,7 +5,6 @@
  */
 import {
   concatBytes,
-  emptyBytes,
   encodeCommand,
   entryHeaderBytes,
   limits,
@@ -72,13 +71,9 @@ export function canSubmit({ requests, place, nextNumber }: PbftState, count = 1)
 
 /** Signs a request and passes it to the primary. A request without commands orders a read. */
 export function submitRequest(state: PbftState, commands: Uint8Array): Request {
-  const { place } = state;
-  const number = state.nextNumber;
+  const request = state.signRequest(state.nextNumber, commands);
   state.nextNumber += 1;
   if (state.nextNumber + limits.requestNumbersMax > state.currentView.numbersThrough) reserveNumbers(state);
-  const unsigned = { proposer: place, number, commands, signature: emptyBytes };
-  const signature = state.sign("request", place, number, state.digests.ofRequest(unsigned));
-  const request: Request = { ...unsigned, signature };
   const waiting = state.requests.add(request, state.now.monotonic);
   if (mayBeSent(state, request)) passToPrimary(state, waiting);
   return request;

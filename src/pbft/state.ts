@@ -2,6 +2,7 @@
 import {
   assert,
   byzantineQuorum,
+  emptyBytes,
   membersOf,
   microsFromMs,
   never,
@@ -28,6 +29,7 @@ import type {
   PbftProtocol,
   PbftRecord,
   ReplicaIndex,
+  Request,
   SnapshotProof,
   StateVote,
   Status,
@@ -160,13 +162,13 @@ export class PbftState extends MemberState<PbftProtocol> {
   planned: Map<Sequence, Reproposal> = new Map();
   /** The stable checkpoint after which the current view started. */
   plannedFrom = 0 as Sequence;
+  /** The first sequence number of this view for new requests. No batch of an earlier correct primary can come after it (B32). */
+  requestsFrom = 0 as Sequence;
   /** At the primary: the last sequence number that it assigned in this view. */
   proposedThrough = 0 as Sequence;
   clock: LeaderClock | undefined;
   /** At the primary: the batch for which it last set its clock. */
   clockSetAt = 0 as Sequence;
-  /** At the primary: it dates no batch of this view earlier. */
-  timeMin = 0;
   pace: Pace = new Pace();
   /** The newest view-change message of each member, by place. */
   readonly changes: (ViewChange | undefined)[] = [];
@@ -330,6 +332,14 @@ export class PbftState extends MemberState<PbftProtocol> {
 
   sign(kind: StatementKind, view: number, sequence: number, digest: Uint8Array): Uint8Array {
     return this.cryptography.sign(statement(this.group, kind, view, sequence, digest));
+  }
+
+  signRequest(number: number, commands: Uint8Array): Request {
+    const unsigned = { proposer: this.place, number, commands, signature: emptyBytes };
+    return {
+      ...unsigned,
+      signature: this.sign("request", this.place, number, this.digests.ofRequest(unsigned)),
+    };
   }
 
   isSigned(

@@ -8,6 +8,7 @@ import { assert, limits, never, present, type Micros, type Sequence, type Term }
 import { restoreOwnVotes } from "./agreement.ts";
 import { encodeNewView, encodeViewChange } from "./fields.ts";
 import type { NewView, ReplicaIndex, SignedViewChange, ViewChange } from "./messages.ts";
+import { windowOf } from "./options.ts";
 import { takeOver } from "./ordering.ts";
 import { Pace } from "./pace.ts";
 import { resubmitRequests } from "./proposals.ts";
@@ -178,6 +179,9 @@ function adoptPlan(state: PbftState, { proposed }: NewView, { stable, digests }:
     ]),
   );
   state.proposedThrough = (before + digests.length) as Sequence;
+  // Earlier primaries executed nothing beyond the plan, so their batches in flight end here.
+  const inFlight = Math.min(state.limits.inFlightBatchesMax, windowOf(state.limits));
+  state.requestsFrom = (state.proposedThrough + inFlight) as Sequence;
 }
 
 /** After a restart, continues in the same view and restores the votes that this member sent in it. */

@@ -1,16 +1,16 @@
-/** Goal: the check of B32 allows only the jumps of logged time that the rule names. Method: we give it entries by hand. */
+/** Goal: the check of B32 allows only the jumps of logged time that the rule names. Method: we give it entries by hand, or steer a group. */
 import { expect, it } from "vitest";
 import { emptyBytes } from "../../core/bytes.ts";
 import { encodeCommand, stampEntry } from "../../core/entry.ts";
 import type { LogIndex, Term } from "../../core/ids.ts";
-import type { PbftRecord } from "../../pbft/messages.ts";
 import { ByzantineGroup } from "./group.ts";
 import { wallStart } from "./member.ts";
+import { reviveBatches } from "./storm.ts";
 
 const second = wallStart + 1_000_000;
 
-/** Applies a command, and at the same real time an entry of term 2 that is dated a second later. */
-function jump(kind: "command" | "noop", batchView: number): void {
+/** Applies a command, and at the same real time an entry that is dated a second later. */
+function jump(kind: "command" | "noop"): void {
   const { clocks } = new ByzantineGroup({ seed: 1, members: 4 });
   const apply = (index: number, of: typeof kind, time: number): void => {
     const entry = encodeCommand({ kind: of, session: 0, sequence: 0, unsettled: 0 }, emptyBytes);
@@ -18,15 +18,23 @@ function jump(kind: "command" | "noop", batchView: number): void {
     clocks.applied(index, entry, 0);
   };
   apply(1, "command", wallStart);
-  clocks.written({ kind: "accepted", batch: { view: batchView, time: second } } as PbftRecord);
   apply(2, kind, second);
 }
 
-it("finds a jump between two commands of one primary", () => {
-  expect(() => jump("command", 2)).toThrow("leases count 1000000 µs from entry 1 to entry 2, but only 0 µs");
+it("finds a jump between two commands", () => {
+  expect(() => jump("command")).toThrow("leases count 1000000 µs from entry 1 to entry 2, but only 0 µs");
 });
 
-it("allows a jump at a no-op, and to the batch of an earlier primary", () => {
-  expect(() => jump("noop", 2)).not.toThrow();
-  expect(() => jump("command", 1)).not.toThrow();
+it("allows a jump at a no-op", () => {
+  expect(() => jump("noop")).not.toThrow();
+});
+
+it("B32: finds no jump when a view change revives batches of a primary whose clock was ahead", () => {
+  const group = new ByzantineGroup({ seed: 1, members: 4 });
+  for (const member of group.members) member.start();
+  group.run(100_000);
+  reviveBatches(group, group.members[3]!);
+  group.run(3_000_000);
+  expect(group.members.map(({ core }) => core!.view)).toEqual([3, 3, 3, 3]);
+  expect(group.checker.openCommands()).toEqual([]);
 });

@@ -1,38 +1,27 @@
 /** Checks the logged time of a PBFT group against the real time of the simulation. */
-import { entryKind, entryTerm, entryTime } from "../../core/entry.ts";
+import { entryKind, entryTime } from "../../core/entry.ts";
 import { limits } from "../../core/limits.ts";
 import { byzantineQuorum } from "../../core/quorum.ts";
-import type { PbftRecord } from "../../pbft/messages.ts";
 import { Violation } from "../violation.ts";
 import type { ByzantineGroup } from "./group.ts";
 
 export class ClockWatch {
   readonly #group: ByzantineGroup;
   #logged = 0;
-  /** The time that leases have counted: logged time without the jumps that B32 allows. */
+  /** The time that leases have counted: logged time without the jumps at no-ops. */
   #counted = 0;
   /** Of all commands so far, the one whose lease would have aged most beyond real time. */
   #oldest = { index: 0, counted: Infinity, proposedAt: 0 };
-  /** By time: the first view with a batch of that time. */
-  readonly #views = new Map<number, number>();
 
   constructor(group: ByzantineGroup) {
     this.#group = group;
-  }
-
-  /** We don't read `executed` records, because a member may write them after it has applied their entries. */
-  written(record: PbftRecord): void {
-    if (record.kind === "accepted" && !this.#views.has(record.batch.time))
-      this.#views.set(record.batch.time, record.batch.view);
   }
 
   /** The first correct member applies an entry. `proposedAt`: the real time at which a client sent it, if one did. */
   applied(index: number, entry: Uint8Array, proposedAt: number | undefined): void {
     const time = entryTime(entry, 0);
     if (time > this.#timeMax()) throw new Violation("timeFlows", `the entry at ${index} is from the future`);
-    // B32 allows a jump to a batch that a view change put after those of a later primary.
-    const isOvertaken = (this.#views.get(time) ?? Infinity) < entryTerm(entry, 0);
-    if (entryKind(entry, 0) !== "noop" && !isOvertaken) this.#counted += time - this.#logged;
+    if (entryKind(entry, 0) !== "noop") this.#counted += time - this.#logged;
     this.#logged = time;
     // A lying primary controls logged time.
     if (this.#group.liars.size === 0) this.#checkLeases(index, proposedAt);

@@ -290,7 +290,6 @@ export class Member {
     for (const { to, message } of out.sends.toArray()) this.#send(to as AgentId, message);
     for (const record of out.records.toArray()) {
       this.#group.records.written(this.id, record);
-      this.#group.clocks.written(record);
       this.#journal.push(record);
       this.onRecord?.(record);
     }

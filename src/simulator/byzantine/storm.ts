@@ -146,6 +146,35 @@ function dropOneBatch(group: ByzantineGroup, member: Member): void {
   resignAll(group);
 }
 
+/**
+ * The primary's clock is ahead, and it alone learns that its last batches are prepared. The next view decides a command of `member`
+ * without them. The view after that revives them, with their time (B32).
+ */
+export function reviveBatches(group: ByzantineGroup, member: Member): void {
+  const primary = group.correct.find(({ core }) => core?.role === "leader");
+  if (primary === undefined || primary === member) return;
+  group.note(`the last batches of ${primary.id} skip a view`);
+  const propose = (by: Member, micros: number): void => {
+    if (!by.isSuspended) group.propose(by);
+    group.run(micros);
+  };
+  const roundMicros = 10 * group.options.delayMicros;
+  primary.setClock(2 * wallErrorMax);
+  propose(primary, wallErrorMax);
+  for (const id of group.names) if (id !== primary.id) group.deaf.set(id, new Set(["prepare"]));
+  for (let batch = 0; batch < 8; batch++) propose(primary, roundMicros);
+  group.isolate(primary.id);
+  propose(member, 0);
+  for (let step = 0; step < 1000 && member.core?.role === "follower"; step++) group.run(1000);
+  group.deaf.clear();
+  group.run(300_000 + 2 * roundMicros);
+  // Without another backup, the next view needs the view change of the old primary.
+  group.isolate(primary.id, false);
+  group.isolate(member.id);
+  resignAll(group);
+  later(group, 1_000_000, () => group.isolate(member.id, false));
+}
+
 function resign(group: ByzantineGroup, member: Member): void {
   group.note(`${member.id} resigns if it leads`);
   member.resign();
@@ -238,6 +267,7 @@ const faults: readonly Fault[] = [
   slowDisk,
   setClock,
   breakClocks,
+  reviveBatches,
   resign,
   failAllPower,
 ];

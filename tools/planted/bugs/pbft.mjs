@@ -370,7 +370,7 @@ export const pbftBugs = [
     pitfall: 52,
     bug: "logged time is whatever the primary says",
     file: "src/pbft/ordering.ts",
-    text: "return time >= seen - clockDifference && (time <= wall + clockDifference || time <= newestTime(state));",
+    text: "return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.position.time);",
     becomes: "return time >= 0;",
     test: "src/pbft/agreement.test.ts",
     title: "no batch from ten seconds ahead",
@@ -527,5 +527,15 @@ export const pbftBugs = [
     test: "src/pbft/attacks.test.ts",
     title:
       "B32: has a no-op in each batch until the first one is executed, because a view change may drop that",
+  },
+  {
+    pitfall: 18,
+    bug: "a PBFT view change puts an earlier primary's batch after a lease, and time jumps",
+    file: "src/pbft/ordering.ts",
+    text: "sequence < state.requestsFrom",
+    becomes: "false",
+    test: "src/pbft/attacks.test.ts",
+    title:
+      "B32: can't jump to a batch of an earlier view after a new primary's commands: padding takes all its possible numbers",
   },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));
