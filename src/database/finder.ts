@@ -139,7 +139,11 @@ async function inTime<T>(look: Promise<T>, name: string, waitMs: number, signal?
   const limitMs = waitMs > 0 ? Math.min(Math.max(waitMs, least), most) : most;
   const over = controllerUnder(signal);
   const late = sleep(limitMs, undefined, { ref: false, signal: over.signal }).then(() => {
-    throw notDone("CANNOT_CONNECT", `${name} does not answer.`, "Check the way to it.");
+    throw notDone(
+      "CANNOT_CONNECT",
+      `${name} does not answer.`,
+      "Check the way to it. A longer timeout may show the cause.",
+    );
   });
   return Promise.race([look, late]).finally(() => over.abort());
 }

@@ -41,22 +41,48 @@ test.each([
   expect(modes).toEqual([null, "prefer", "disable"]);
 });
 
-test.each([
+test.each<[string, string[], Record<string, string>?]>([
   ["sslrootcert=system", []],
   ["sslrootcert=system&sslmode=verify-full", []],
   ["sslmode=no-verify", ["rejectUnauthorized"]],
   ["sslmode=no-verify&sslmode=verify-full", []],
   ["sslmode=no-verify&sslrootcert=package.json", ["ca"]],
-])("with %s, Postgres uses TLS and overrides these defaults: %j", async (options, overridden) => {
-  let ssl: unknown;
-  using _connect = vi.spyOn(pg.Pool.prototype, "connect").mockImplementation(function (this: pg.Pool) {
-    ({ ssl } = new pg.Client(this.options));
-    throw new Error("The server does not support SSL connections");
+  ["sslmode=require&channel_binding=require", ["rejectUnauthorized"]],
+  ["sslmode=require", ["ca", "checkServerIdentity"], { PGSSLROOTCERT: "package.json" }],
+  ["ssl=true", [], { PGSSLMODE: "prefer" }],
+])(
+  "with %s, Postgres uses TLS and overrides these defaults: %j",
+  async (options, overridden, variables = {}) => {
+    for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    let ssl: unknown;
+    using _connect = vi.spyOn(pg.Pool.prototype, "connect").mockImplementation(function (this: pg.Pool) {
+      ({ ssl } = new pg.Client(this.options));
+      throw new Error("The server does not support SSL connections");
+    });
+    const engine = await openEngine(`postgres://127.0.0.1:26999/unused?${options}`);
+    await expect(engine.head()).rejects.toMatchObject({ code: "DENIED" });
+    await engine.close();
+    expect(ssl && Object.keys(ssl)).toEqual(overridden);
+  },
+);
+
+test.each([
+  "sslMode=require",
+  "ssl-mode=require",
+  "requiressl=1",
+  "channel_binding=require",
+  "sslmode=verify_full",
+])("Postgres refuses %s, which node-postgres would ignore", async (option) => {
+  await expect(openEngine(`postgres://127.0.0.1:26999/unused?${option}`)).rejects.toMatchObject({
+    code: "BAD_OPTION",
   });
-  const engine = await openEngine(`postgres://127.0.0.1:26999/unused?${options}`);
-  await expect(engine.head()).rejects.toMatchObject({ code: "DENIED" });
-  await engine.close();
-  expect(ssl && Object.keys(ssl)).toEqual(overridden);
+});
+
+test("Postgres refuses a mistyped PGSSLMODE", async () => {
+  vi.stubEnv("PGSSLMODE", "verify_full");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await expect(openEngine("postgres://127.0.0.1:26999/unused")).rejects.toThrow("verify_full");
 });
 
 test("Postgres refuses sslrootcert=system with a mode that checks no name", async () => {

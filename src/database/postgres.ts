@@ -9,7 +9,7 @@ import { answerTimer } from "../platform/timer.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 import { type DatabaseUrl, escaped, readKeyFile } from "./url.ts";
 import { leaseMs as usualLeaseMs } from "./writer.ts";
-import { badOption } from "../core/arguments.ts";
+import { badOption, shown } from "../core/arguments.ts";
 
 /** `docs/database.md` has the same text, for those who create the tables themselves. */
 export const schema = `CREATE TABLE IF NOT EXISTS quorate_heads (
@@ -349,9 +349,36 @@ export class Postgres implements Engine {
   }
 }
 
+/** node-postgres ignores what it does not know, and would connect without TLS or without a check. */
+function refuseIgnoredTls(query: URLSearchParams): void {
+  const known = /^ssl(mode|cert|key|rootcert|negotiation|)$/;
+  // Hosted databases hand out URLs with `channel_binding` beside `sslmode`.
+  const asksForTls = query.has("sslmode") ? /ssl|tls/i : /ssl|tls|channel_binding/i;
+  const unknown = [...query.keys()].find((key) => asksForTls.test(key) && !known.test(key));
+  if (unknown !== undefined)
+    throw badOption(
+      `The database's URL has the option ${shown(unknown)}, which would be ignored.`,
+      "Use sslmode, sslrootcert, sslcert and sslkey.",
+    );
+  const { PGSSLMODE } = process.env;
+  const modes = query.has("sslmode") ? query.getAll("sslmode") : PGSSLMODE ? [PGSSLMODE] : [];
+  const wrong = modes.find(
+    (mode) => !/^(disable|allow|prefer|require|verify-(ca|full)|no-verify|)$/.test(mode),
+  );
+  if (wrong !== undefined)
+    throw badOption(
+      `${shown(wrong)} is not a value for sslmode or PGSSLMODE.`,
+      "Use verify-full, for example.",
+    );
+}
+
 /** Rewrites the URL's options for TLS as node-postgres needs them. Throws `BAD_OPTION`. */
 function adaptTls(query: URLSearchParams): void {
+  refuseIgnoredTls(query);
   const mode = query.getAll("sslmode").join();
+  const { PGSSLROOTCERT } = process.env;
+  if (PGSSLROOTCERT && /^(require|verify-)/.test(mode) && !query.has("sslrootcert"))
+    query.set("sslrootcert", PGSSLROOTCERT);
   if (query.getAll("sslrootcert").join() === "system") {
     // Anyone can get a certificate from a public authority, so psql insists on checking the name.
     if (mode !== "" && mode !== "verify-full")
@@ -382,7 +409,8 @@ function dropRefused(options: URLSearchParams, message: string): boolean {
     options.delete("lock_timeout");
     return true;
   }
-  const mode = options.get("sslmode") ?? process.env["PGSSLMODE"];
+  // The URL's `ssl` outranks the variable.
+  const mode = options.get("sslmode") ?? (options.has("ssl") ? undefined : process.env["PGSSLMODE"]);
   const mayBeginTls =
     (mode ?? "allow") === "allow" && ![...options.keys()].some((key) => key.startsWith("ssl"));
   if (mayBeginTls && /no encryption|SSL off|SSL.* required|sslmode=require/.test(message)) {
