@@ -6,6 +6,7 @@ import type { OrderOutcome } from "../net/gateway.ts";
 import type { MessageCodec } from "../driver/transfer-messages.ts";
 import type { Clock, Network, Scheduler } from "../driver/world.ts";
 import type { Disk } from "../journal/disk.ts";
+import type { JournalOptions } from "../journal/journal.ts";
 import type { LogEnd } from "../log/messages.ts";
 import type { MemberIdentity } from "./hosted-cores.ts";
 import type { GroupHub } from "./group-hub.ts";
@@ -53,7 +54,7 @@ export interface HostingOptions extends MemberServices {
   /** 16 bytes that name the journal, so that segments of another one are not taken for its own. */
   readonly journalId: Uint8Array;
   /** Smaller segments and blocks than `limits` has, for journals in memory or in a database. */
-  readonly journal?: { readonly segmentBytes: number; readonly blockBytesMax: number };
+  readonly journal?: Pick<JournalOptions, "segmentBytes" | "blockBytesMax" | "isDiskFull">;
   /** For a data folder in a database: true only if it is certain that no other replica has taken over. */
   readonly isCurrent?: (() => boolean) | undefined;
   /** Other programs may take over these files. So logs name their kinds of state, and a group that fails ends the agent (E10). */

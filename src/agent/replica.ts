@@ -409,20 +409,11 @@ function isStopPending(error: Error): error is QuorateError & { readonly cause: 
   return code === "DIVERGED" && cause instanceof Error;
 }
 
-/** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, but answers reads. */
+/** Once the next snapshot would not fit, the group refuses writes, but answers reads. */
 async function storageOf(files: StoredFiles, warn: (what: string) => void): Promise<Storage & Disposable> {
   const { writer } = files;
   let limit = Infinity;
-  const timer = setInterval(() => void look(), roomCheckMs).unref();
-  const look = async (): Promise<void> => {
-    const { writtenBytes } = writer;
-    const room = await writer.engine.room().catch(() => limit - writtenBytes);
-    limit = writtenBytes + (room ?? Infinity);
-    if (room !== undefined) return;
-    clearInterval(timer);
-    warn("tells its size only to root, so writes are not refused near its quota");
-  };
-  await look();
+  let isFull = false;
   const snapshotBytes = (): number =>
     Math.max(0, ...[...files.byPath].map(([path, { end }]) => (path.startsWith("snapshots/") ? end : 0)));
   const fits = (byteLength: number): boolean => {
@@ -431,6 +422,19 @@ async function storageOf(files: StoredFiles, warn: (what: string) => void): Prom
     return false;
   };
   const hasRoom = (more: number): boolean => fits(snapshotBytes() + more);
+  const hasRoomForLog = (): boolean => hasRoom(3 * smallJournal.segmentBytes);
+  const timer = setInterval(() => void look(), roomCheckMs).unref();
+  const look = async (): Promise<void> => {
+    const { writtenBytes } = writer;
+    const room = await writer.engine.room().catch(() => limit - writtenBytes);
+    limit = writtenBytes + (room ?? Infinity);
+    // It is not enough to refuse new segments: etcd keeps the old content of a recycled one until it is compacted.
+    isFull = !hasRoomForLog();
+    if (room !== undefined) return;
+    clearInterval(timer);
+    warn("tells its size only to root, so writes are not refused near its quota");
+  };
+  await look();
   // A start needs one new segment. It takes next to no room while it is empty, and without it we could not even serve reads.
   let segmentsCreated = 0;
   return {
@@ -443,7 +447,7 @@ async function storageOf(files: StoredFiles, warn: (what: string) => void): Prom
           files,
           prefix: "journal/",
           syncTimes: disk.syncTimes,
-          hasRoom: () => segmentsCreated++ === 0 || hasRoom(3 * smallJournal.segmentBytes),
+          hasRoom: () => segmentsCreated++ === 0 || hasRoomForLog(),
         }),
         snapshots: mirroredDisk({
           local: snapshots,
@@ -453,7 +457,7 @@ async function storageOf(files: StoredFiles, warn: (what: string) => void): Prom
           // The state may have grown far beyond the last snapshot.
           mayWrite: fits,
         }),
-        journal: smallJournal,
+        journal: { ...smallJournal, isDiskFull: () => isFull },
       };
     },
     isCurrent: () => writer.holds,

@@ -32,6 +32,8 @@ export interface JournalOptions {
   readonly blockBytesMax?: number;
   /** With more segments than this, mostly obsolete ones are copied forward and recycled. Default `limits.segmentsKeptMax`. */
   readonly segmentsKeptMax?: number;
+  /** For a disk on which recycled segments take room, too. Called for each proposal. */
+  readonly isDiskFull?: () => boolean;
   /** The group's records up to `through` are durable. */
   readonly onDurable: (group: GroupName, through: RecordNumber) => void;
   /** A write or sync failed. Called once; after it nothing is reported durable, and the agent must stop. */
@@ -106,7 +108,14 @@ export class Journal {
   private constructor(options: JournalOptions) {
     assert(options.id.length === journalIdBytes, "a journal's id has 16 bytes");
     const { segmentBytes, blockBytesMax, segmentsKeptMax } = limits;
-    this.#o = { segmentBytes, blockBytesMax, segmentsKeptMax, begun: false, ...options };
+    this.#o = {
+      segmentBytes,
+      blockBytesMax,
+      segmentsKeptMax,
+      begun: false,
+      isDiskFull: () => false,
+      ...options,
+    };
     assert(
       this.#o.blockBytesMax * 2 <= this.#o.segmentBytes,
       "a block fits into a segment beside its directory",
@@ -132,7 +141,7 @@ export class Journal {
 
   /** The disk has no room for another segment. Take no proposals: the rest of this segment is for records that can't be avoided. */
   get diskFull(): boolean {
-    return this.#store.diskFull;
+    return this.#store.diskFull || this.#o.isDiskFull();
   }
 
   /** Tries now to leave the state `diskFull`. By itself the journal tries only while it is in use. */
@@ -219,7 +228,7 @@ export class Journal {
     group.needed = neededFrom;
     group.index.dropBelow(neededFrom);
     // J30: only a directory makes this durable. One comes with the next segment, but an agent that restarts often never fills one.
-    if (this.diskFull || this.#store.active.number === this.#firstSegment) this.#freeObsolete();
+    if (this.#store.diskFull || this.#store.active.number === this.#firstSegment) this.#freeObsolete();
     this.#writeNext();
   }
 
@@ -353,8 +362,8 @@ export class Journal {
     }
     // Only now: a flush from within `onDurable` must not overtake the remaining reports.
     this.#syncing = false;
-    if (withDirectory || this.diskFull) this.#maintain();
-    if (this.diskFull) this.#freeObsolete();
+    if (withDirectory || this.#store.diskFull) this.#maintain();
+    if (this.#store.diskFull) this.#freeObsolete();
     this.#writeNext();
     if (this.#copyWaits && this.#builders[0]!.isEmpty) this.#copyPiece();
     this.#closeIfIdle();
@@ -398,12 +407,12 @@ export class Journal {
 
   #copyForward(): void {
     const { kept, active } = this.#store;
-    if (kept.length <= this.#o.segmentsKeptMax && !this.diskFull) return;
+    if (kept.length <= this.#o.segmentsKeptMax && !this.#store.diskFull) return;
     if (this.#copying !== undefined) return;
     // A mere restart must not recycle damaged files: somebody may want to salvage them.
     const isDamaged = this.#groupsLost > 0 || [...this.#groups.values()].some(({ damaged }) => damaged);
-    if (isDamaged && active.number === this.#firstSegment && !this.diskFull) return;
-    const room = this.diskFull ? (active.byteLength - active.end) / 4 : active.byteLength;
+    if (isDamaged && active.number === this.#firstSegment && !this.#store.diskFull) return;
+    const room = this.#store.diskFull ? (active.byteLength - active.end) / 4 : active.byteLength;
     const segment = kept.find((one) => one !== active && isWorthCopying(one, room));
     if (segment === undefined) return;
     const bytesMax = Math.min(limits.pieceBytesMax, this.#o.blockBytesMax);

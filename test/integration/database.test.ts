@@ -602,6 +602,18 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect(await next.group().state.map.get("0", slow)).toBeDefined();
   });
 
+  test("in etcd refuses writes near the quota, also if its journal could recycle a segment", async () => {
+    const folder = urls.etcd();
+    for (const id of ["a", "b"]) {
+      await using agent = await Agent.start({ id, dataDir: folder });
+      await agent.group().state.map.put("k", id, slow);
+    }
+    await using tight = await Agent.start({ id: "c", dataDir: `${folder}&quota=1000000` });
+    const { map } = tight.group().state;
+    expect(await map.get("k", slow)).toMatchObject({ value: "b" });
+    await expect(map.put("k", "c", { timeoutMs: 1000 })).rejects.toMatchObject({ code: "DISK_FULL" });
+  });
+
   // This test comes last, since it kills a member of etcd for good.
   test.each<[string, () => Database]>([
     [
