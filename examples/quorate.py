@@ -50,14 +50,11 @@ class Quorate:
 
     def __init__(self, url: str = "", name: str = "", group: str = "", token: str = "", keys: str = "") -> None:
         self._agents = (url or os.environ.get("QUORATE_URL", "")).split() or _sockets()
+        if bare := next((agent for agent in self._agents if re.fullmatch(r"[^/]+:\d+", agent)), None):
+            raise QuorateError("BAD_OPTION", f"{bare} is no URL.", "Put http:// before it, or https:// for agents with keys.", "notDone")
         token = (token or os.environ.get("QUORATE_ACCESS_TOKEN", "")).strip()
         self._proof = {"Authorization": f"Bearer {token}"} if token else {}
-        self._tls = ssl.create_default_context(cafile=keys) if keys else None
-        if self._tls and not token:
-            try:
-                self._tls.load_cert_chain(keys)
-            except ssl.SSLError as error:
-                raise QuorateError("BAD_OPTION", f"{keys} has no usable private key.", KEYS_HINT, "notDone") from error
+        self._keys = _Keys(keys, bool(token)) if keys else None
         # A token or a certificate has a name of its own.
         name = name or ("" if token or keys else "python")
         self._common = {key: value for key, value in (("group", group), ("as", name)) if value}
@@ -227,7 +224,7 @@ class Quorate:
         unknown = {}
         # Twice: an agent closes the connections of a client whose role has changed.
         for agent in self._agents * 2:
-            connection, sent = _Connection(agent, self._tls, seconds), False
+            connection, sent = _Connection(agent, self._keys and self._keys.context(), seconds), False
             try:
                 connection.connect()
                 sent = True
@@ -296,6 +293,36 @@ class Lease:
             except QuorateError as error:
                 if error.code in ("CONFLICT", "LEASE_LOST"):
                     self._until = 0
+
+
+class _Keys:
+    """A file of keys. We read it again once it has changed, so a renewal needs no restart."""
+
+    def __init__(self, path: str, has_token: bool) -> None:
+        self._path, self._has_token = os.path.abspath(path), has_token
+        self._held = self._stamp(), self._read()
+
+    def context(self) -> ssl.SSLContext:
+        # Keep the old keys while the file is missing or half written.
+        with suppress(OSError, QuorateError):
+            if (stamp := self._stamp()) != self._held[0]:
+                self._held = stamp, self._read()
+        return self._held[1]
+
+    def _stamp(self) -> Any:
+        found = os.stat(self._path)
+        return found.st_ino, found.st_ctime_ns, found.st_size
+
+    def _read(self) -> ssl.SSLContext:
+        context = ssl.create_default_context(cafile=self._path)
+        # Trust an intermediate authority by itself, as agents do. Python 3.9 has no name for VERIFY_X509_PARTIAL_CHAIN.
+        context.verify_flags |= 0x80000
+        if not self._has_token:
+            try:
+                context.load_cert_chain(self._path)
+            except ssl.SSLError as error:
+                raise QuorateError("BAD_OPTION", f"{self._path} has no usable private key.", KEYS_HINT, "notDone") from error
+        return context
 
 
 class _Connection(HTTPConnection):

@@ -37,7 +37,15 @@ test(
     ]);
     const ci = (await as(admin, "access", "token", "ci", "--role", "write", "--prefix", "ci/")).stdout;
 
-    const script = `from quorate import Quorate\nQuorate("https://${address}", keys="keys/authority.crt").put("ci/last", 7)`;
+    // The program starts with another authority, and reads its file again once that has changed.
+    await place.run(["init", `b=${address}`, "--data", "other", "--keys", "foreign"]);
+    const script = [
+      "import os, shutil",
+      "from quorate import Quorate",
+      `q = Quorate("https://${address}", keys="foreign/authority.crt")`,
+      'os.replace(shutil.copy("keys/authority.crt", "new.crt"), "foreign/authority.crt")',
+      'q.put("ci/last", 7)',
+    ].join("\n");
     const env = { PATH: process.env["PATH"], PYTHONPATH: join(root, "examples"), QUORATE_ACCESS_TOKEN: ci };
     const python = spawnSync("python3", ["-B", "-c", script], { cwd: place.folder, env, encoding: "utf8" });
     expect(python).toMatchObject({ status: 0, stderr: "" });

@@ -201,6 +201,8 @@ test("errors say what happened, in any working folder", async () => {
     "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
     "try: q.once('bytes', 1, lambda _: b'paid')",
     "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
+    "try: Quorate('127.0.0.1:7101')",
+    "except QuorateError as error: print(error.detail)",
     "import quorate, ssl",
     "ssl.SSLContext.load_verify_locations = lambda *_: None",
     "try: Quorate(keys=quorate.__file__)",
@@ -211,7 +213,7 @@ test("errors say what happened, in any working folder", async () => {
     "except QuorateError as error: print('keys' in error.hint)",
   );
   expect(await outputOf(program)).toBe(
-    "NOT_FOUND\nBAD_VALUE unknown 1234567890123456789\nBAD_VALUE unknown b'paid'\nBAD_OPTION\nTrue",
+    "NOT_FOUND\nBAD_VALUE unknown 1234567890123456789\nBAD_VALUE unknown b'paid'\n127.0.0.1:7101 is no URL.\nBAD_OPTION\nTrue",
   );
 });
 
