@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { groupDefault } from "../core/ids.ts";
 import { rightsIn, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
+import { refusal } from "./failure.ts";
 import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
 import { newCommand } from "./options.ts";
 import { shownText } from "./input/values.ts";
@@ -27,6 +28,12 @@ export function loginCommand(context: CommandContext): Command {
     let role = me.name === name ? me.role : undefined;
     if (me.role === "admin") {
       const granted = (await log.access.list(call)).find((grant) => grant.name === name)?.role;
+      if (granted === "none")
+        throw refusal(
+          "REJECTED",
+          `${shownText(name)} is revoked.`,
+          "Give it a role first, with `quorate access grant`.",
+        );
       role = granted ?? role ?? "write";
       if (granted === undefined && !name.startsWith("@")) {
         await log.access.grant(name, role, call);

@@ -139,6 +139,8 @@ describe("init and agent", { timeout: 60_000 }, () => {
     await agent.shows(/leads in term/);
     expect(await place.json(["status", "--url", "--data", "a"])).toEqual({ url: `http://${address}` });
     expect((await place.json(["login", "ann", "--data", "a"]))["link"]).toContain(`http://${address}/`);
+    await place.run(["access", "revoke", "ann", "--data", "a"]);
+    expect((await place.run(["login", "ann", "--data", "a"])).stderr).toContain("quorate access grant");
     // A process manager stops it with SIGINT, and not through the channel.
     expect(await agent.end("SIGINT")).toBe(0);
     expect(agent.stdout).toContain(`a listens on ${address}`);

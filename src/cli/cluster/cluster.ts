@@ -72,7 +72,7 @@ export class Cluster {
       await this.stop();
       throw interruption(
         "Interrupted before all agents were running.",
-        "Their data is kept; the same command continues from it.",
+        "Run the command again to start them.",
       );
     }
     const all = this.agents;
