@@ -24,6 +24,9 @@ import type { RequestNumbers } from "./request-numbers.ts";
 /** Fills the numbers for which nothing can have been decided when a view starts. */
 export const nullBatch: Batch = { view: 0 as Term, time: 0, setsClock: false, requests: [] };
 
+/** The number of the empty request in a new primary's padding (B32). No other request has it. */
+export const paddingNumber = 0;
+
 export class Digests {
   readonly #cryptography: Pick<Cryptography, "hash">;
   readonly #known = new WeakMap<Request | Batch, Uint8Array>();

@@ -1,6 +1,6 @@
 /** Executes decided batches in the order of their numbers, each once, by appending their entries to the log. */
 import { assert } from "../core/index.ts";
-import { bytesOf, isCheckpoint, runOfBatch, stampOf } from "./batches.ts";
+import { bytesOf, isCheckpoint, paddingNumber, runOfBatch, stampOf } from "./batches.ts";
 import { nextDecision } from "./agreement.ts";
 import type { Decision } from "./messages.ts";
 import { bytesInTime, partWithin } from "./pace.ts";
@@ -30,13 +30,13 @@ export function execute(state: PbftState, decision: Decision): void {
   const run = runOfBatch(batch, stamp, state.checksum);
   const record = { kind: "executed", decision, stamp, ...(run !== undefined && { run }) } as const;
   persistExecuted(state, record, isLast);
-  if (stamp.repeated.length < batch.requests.length) {
+  if (batch.requests.some(({ number }, at) => number !== paddingNumber && !stamp.repeated.includes(at))) {
     state.progressAt = state.now.monotonic;
     const isYoung = state.progressAt - state.viewSince < youngViewTimeouts * state.baseViewChangeTimeout;
     state.failedViews = Math.min(state.failedViews, isYoung ? youngViewDoublings : 0);
     state.forwardPause = state.forwardAfter;
   }
-  // Waiting requests can't come before the padding, so it must not use up their timeout.
+  // Waiting requests can't come before the padding, so it restarts their timeout. That keeps its length: a large batch may need it.
   if (batch.view === state.view && sequence < state.requestsFrom) state.progressAt = state.now.monotonic;
   const own = batch.requests.filter(({ proposer }) => proposer === state.place);
   // Our later requests only wait their turn, and copies would delay them further (B26).

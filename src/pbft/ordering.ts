@@ -16,7 +16,7 @@ import {
 import { LeaderClock } from "../log/leader-clock.ts";
 import { countOnceDurable, signVote } from "./agreement.ts";
 import { detectConflictingPrePrepare } from "./equivocation.ts";
-import { bytesOf, nullBatch } from "./batches.ts";
+import { bytesOf, nullBatch, paddingNumber } from "./batches.ts";
 import type { Batch, PrePrepare, Request } from "./messages.ts";
 import { persist } from "./records.ts";
 import type { WaitingRequest } from "./requests.ts";
@@ -69,10 +69,10 @@ function canPropose(state: PbftState): boolean {
 
 /**
  * The content of a batch that only takes up a number; nothing while no request waits. Backups refuse a batch without requests, so
- * it has an empty one. No other request has the number 0.
+ * it has an empty one.
  */
 function padding(state: PbftState): Request[] {
-  return state.requests.isEmpty ? [] : [state.signRequest(0, emptyBytes)];
+  return state.requests.isEmpty ? [] : [state.signRequest(paddingNumber, emptyBytes)];
 }
 
 function stamped(state: PbftState, sequence: Sequence, requests: readonly Request[]): Batch {

@@ -282,6 +282,22 @@ describe("during a view change", () => {
     ]);
   });
 
+  test("B15: padding restarts the timeout of a waiting request, but does not shorten it", () => {
+    const member = TestMember.woken({ place: 1 });
+    const { messages } = member;
+    const complains = (): boolean => member.sentOf("status").some((sent) => sent.complains);
+    for (const place of [0, 2]) member.receive(place, messages.viewChange(place, 3));
+    const changes = [0, 2, 3].map((place) => ({ place, change: messages.viewChange(place, 3) }));
+    member.receive(2, messages.newView(3, changes)).advance(32 * viewChangeTimeoutMs);
+    member
+      .receive(3, { kind: "request", request: messages.request(3, "y") })
+      .advance(1.5 * viewChangeTimeoutMs);
+    member.decide(1, member.batch([messages.request(2, [], 0)], 3), 3).advance(1.5 * viewChangeTimeoutMs);
+    expect([member.core.executed, complains()]).toEqual([1, false]);
+    member.advance(viewChangeTimeoutMs);
+    expect(complains()).toBe(true);
+  });
+
   test("B6: every view change shows what the member has prepared, however many views fail", () => {
     const member = TestMember.woken({ place: 3 });
     const { messages } = member;
