@@ -409,12 +409,13 @@ export class Hosting {
   }
 
   #watch(syncTimes: SyncTimes): DiskWatch {
-    const { clock, scheduler } = this.#options;
+    const { clock, scheduler, hasStandbys } = this.#options;
     const disk = {
       isFull: () => this.#driver.diskFull,
       lookForRoom: () => this.#driver.lookForRoom(),
       syncingMs: () => syncTimes.syncingMs(performance.now()),
-      whenSyncing: (tell: () => void) => syncTimes.whenSyncing(tell),
+      // Other users can fill a database while we write nothing, so that watch never sleeps.
+      whenSyncing: (tell: () => void) => (hasStandbys === true ? tell() : syncTimes.whenSyncing(tell)),
     };
     return new DiskWatch(clock, scheduler, this.#log, disk, () => void this.handOver());
   }

@@ -418,7 +418,7 @@ async function storageOf(files: StoredFiles, warn: (what: string) => void): Prom
     Math.max(0, ...[...files.byPath].map(([path, { end }]) => (path.startsWith("snapshots/") ? end : 0)));
   const fits = (byteLength: number): boolean => {
     if (writer.writtenBytes + byteLength < limit) return true;
-    warn("is near its quota: compact it, or raise its quota and ?quota=");
+    warn("is near its quota: compact and defragment it, or raise its quota and ?quota=");
     return false;
   };
   const hasRoom = (more: number): boolean => fits(snapshotBytes() + more);

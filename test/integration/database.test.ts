@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
 import { postgresPrograms, type PostgresServer, startPostgres } from "../../bench/postgres.ts";
 import { schema } from "../../src/database/postgres.ts";
+import { Notes } from "../support/runtime.ts";
 import { journalIn } from "../support/database-place.ts";
 import { FileLoader } from "../../src/database/file-loader.ts";
 import { openEngine } from "../../src/database/url.ts";
@@ -608,10 +609,12 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
       await using agent = await Agent.start({ id, dataDir: folder });
       await agent.group().state.map.put("k", id, slow);
     }
-    await using tight = await Agent.start({ id: "c", dataDir: `${folder}&quota=1000000` });
+    const notes = new Notes();
+    await using tight = await Agent.start({ id: "c", dataDir: `${folder}&quota=1000000`, logger: notes });
     const { map } = tight.group().state;
     expect(await map.get("k", slow)).toMatchObject({ value: "b" });
     await expect(map.put("k", "c", { timeoutMs: 1000 })).rejects.toMatchObject({ code: "DISK_FULL" });
+    await expect.poll(() => notes.lines.join()).toContain("the disk is full");
   });
 
   // This test comes last, since it kills a member of etcd for good.
