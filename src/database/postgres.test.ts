@@ -49,6 +49,7 @@ test.each<[string, string[], Record<string, string>?]>([
   ["sslmode=no-verify&sslrootcert=package.json", ["ca"]],
   ["sslmode=require&channel_binding=require", ["rejectUnauthorized"]],
   ["sslmode=require", ["ca", "checkServerIdentity"], { PGSSLROOTCERT: "package.json" }],
+  ["sslmode=verify-full&sslsni=1&sslcompression=0&ssl_min_protocol_version=TLSv1.2", []],
   ["ssl=true", [], { PGSSLMODE: "prefer" }],
 ])(
   "with %s, Postgres uses TLS and overrides these defaults: %j",
@@ -82,7 +83,7 @@ test.each([
 test("Postgres refuses a mistyped PGSSLMODE", async () => {
   vi.stubEnv("PGSSLMODE", "verify_full");
   onTestFinished(() => void vi.unstubAllEnvs());
-  await expect(openEngine("postgres://127.0.0.1:26999/unused")).rejects.toThrow("verify_full");
+  await expect(openEngine("postgres://127.0.0.1:26999/unused")).rejects.toThrow("PGSSLMODE");
 });
 
 test("Postgres refuses sslrootcert=system with a mode that checks no name", async () => {

@@ -351,25 +351,21 @@ export class Postgres implements Engine {
 
 /** node-postgres ignores what it does not know, and would connect without TLS or without a check. */
 function refuseIgnoredTls(query: URLSearchParams): void {
-  const known = /^ssl(mode|cert|key|rootcert|negotiation|)$/;
+  const known =
+    /^(ssl(mode|cert|key|rootcert|negotiation|)=|ssl(sni|compression)=|ssl_min_protocol_version=TLSv1\.2$)/;
   // Hosted databases hand out URLs with `channel_binding` beside `sslmode`.
-  const asksForTls = query.has("sslmode") ? /ssl|tls/i : /ssl|tls|channel_binding/i;
-  const unknown = [...query.keys()].find((key) => asksForTls.test(key) && !known.test(key));
-  if (unknown !== undefined)
-    throw badOption(
-      `The database's URL has the option ${shown(unknown)}, which would be ignored.`,
-      "Use sslmode, sslrootcert, sslcert and sslkey.",
-    );
-  const { PGSSLMODE } = process.env;
-  const modes = query.has("sslmode") ? query.getAll("sslmode") : PGSSLMODE ? [PGSSLMODE] : [];
-  const wrong = modes.find(
-    (mode) => !/^(disable|allow|prefer|require|verify-(ca|full)|no-verify|)$/.test(mode),
-  );
-  if (wrong !== undefined)
-    throw badOption(
-      `${shown(wrong)} is not a value for sslmode or PGSSLMODE.`,
-      "Use verify-full, for example.",
-    );
+  const asksForTls = (key: string, value: string): boolean =>
+    /ssl|tls/i.test(key) || (key === "channel_binding" && value === "require" && !query.has("sslmode"));
+  for (const [key, value] of query)
+    if (asksForTls(key, value) && !known.test(`${key}=${value}`))
+      throw badOption(
+        `The database's URL has the option ${shown(key)}, which would be ignored.`,
+        "Remove it. Use sslmode, sslrootcert, sslcert and sslkey.",
+      );
+  const modes = query.has("sslmode") ? query.getAll("sslmode") : [process.env["PGSSLMODE"] ?? ""];
+  // We don't show the value: after a wrong separator, it may hold a password.
+  if (modes.some((mode) => !/^(disable|allow|prefer|require|verify-(ca|full)|no-verify|)$/.test(mode)))
+    throw badOption("sslmode or PGSSLMODE has a wrong value.", "Use verify-full, for example.");
 }
 
 /** Rewrites the URL's options for TLS as node-postgres needs them. Throws `BAD_OPTION`. */
@@ -377,12 +373,17 @@ function adaptTls(query: URLSearchParams): void {
   refuseIgnoredTls(query);
   const mode = query.getAll("sslmode").join();
   const { PGSSLROOTCERT } = process.env;
-  if (PGSSLROOTCERT && /^(require|verify-)/.test(mode) && !query.has("sslrootcert"))
+  if (PGSSLROOTCERT && /^(require|verify-)/.test(mode) && !query.has("sslrootcert")) {
+    if (PGSSLROOTCERT !== "system") readKeyFile("PGSSLROOTCERT", PGSSLROOTCERT);
     query.set("sslrootcert", PGSSLROOTCERT);
+  }
   if (query.getAll("sslrootcert").join() === "system") {
     // Anyone can get a certificate from a public authority, so psql insists on checking the name.
     if (mode !== "" && mode !== "verify-full")
-      throw badOption("sslrootcert=system needs sslmode=verify-full.", "Leave out sslmode.");
+      throw badOption(
+        "sslrootcert=system, or PGSSLROOTCERT=system, needs sslmode=verify-full.",
+        "Use that mode.",
+      );
     query.delete("sslrootcert");
     query.set("sslmode", "verify-full");
   }

@@ -52,12 +52,15 @@ export async function openEngine(text: string): Promise<Engine> {
   );
 }
 
-/** Reads the file that an option of the URL names. Throws `BAD_OPTION`. */
+/** Reads the file that an option names. Throws `BAD_OPTION`. */
 export function readKeyFile(option: string, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw badOption(`Cannot read a file that the URL names: ${thrownMessage(error)}.`, `Check ${option}.`);
+    throw badOption(
+      `Cannot read a file for the database's TLS: ${thrownMessage(error)}.`,
+      `Check ${option}.`,
+    );
   }
 }
 
