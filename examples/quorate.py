@@ -296,14 +296,14 @@ class Lease:
 
 
 class _Keys:
-    """A file of keys. We read it again once it has changed, so a renewal needs no restart."""
+    """A file of keys. We read it again once it is replaced, so a renewal needs no restart. It must have one certificate of ours."""
 
     def __init__(self, path: str, has_token: bool) -> None:
         self._path, self._has_token = os.path.abspath(path), has_token
         self._held = self._stamp(), self._read()
 
     def context(self) -> ssl.SSLContext:
-        # Keep the old keys while the file is missing or half written.
+        # Keep the old keys while the file is missing or can't be loaded.
         with suppress(OSError, QuorateError):
             if (stamp := self._stamp()) != self._held[0]:
                 self._held = stamp, self._read()
