@@ -352,7 +352,7 @@ export class Postgres implements Engine {
 /** node-postgres ignores what it does not know, and would connect without TLS or without a check. */
 function refuseIgnoredTls(query: URLSearchParams): void {
   const known =
-    /^(ssl(mode|cert|key|rootcert|negotiation|)=|ssl(sni|compression)=|ssl_min_protocol_version=TLSv1\.2$)/;
+    /^(ssl(mode|cert|key|rootcert|negotiation|)=|ssl(sni|compression|password)=|ssl_min_protocol_version=TLSv1\.2$)/;
   // Hosted databases hand out URLs with `channel_binding` beside `sslmode`.
   const asksForTls = (key: string, value: string): boolean =>
     /ssl|tls/i.test(key) || (key === "channel_binding" && value === "require" && !query.has("sslmode"));
