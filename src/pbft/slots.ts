@@ -24,7 +24,7 @@ export class Slot {
   readonly sequence: Sequence;
   accepted: AcceptedBatch | undefined;
   /** Also those of earlier views: another member may be prepared for one, and a later view then needs it (B15). */
-  readonly everAccepted: AcceptedBatch[] = [];
+  readonly #everAccepted: AcceptedBatch[] = [];
   prepared: Prepared | undefined;
   /** Its batch never changes (B1). A peer's proof of the same batch may replace it. */
   decision: Decision | undefined;
@@ -48,14 +48,14 @@ export class Slot {
 
   accept(accepted: AcceptedBatch): void {
     this.accepted = accepted;
-    if (this.everAccepted.every(({ digest }) => !equalBytes(digest, accepted.digest)))
-      this.everAccepted.push(accepted);
+    if (this.#everAccepted.every(({ digest }) => !equalBytes(digest, accepted.digest)))
+      this.#everAccepted.push(accepted);
   }
 
   /** The accepted or decided batch with this digest. */
   batchWith(digest: Uint8Array, digests: Digests): Batch | undefined {
     const decided = this.decision?.batch;
     if (decided !== undefined && equalBytes(digests.ofBatch(decided), digest)) return decided;
-    return this.everAccepted.find((known) => equalBytes(known.digest, digest))?.batch;
+    return this.#everAccepted.find((known) => equalBytes(known.digest, digest))?.batch;
   }
 }
