@@ -53,7 +53,7 @@ export interface HostingOptions extends MemberServices {
   readonly snapshots: Disk;
   /** 16 bytes that name the journal, so that segments of another one are not taken for its own. */
   readonly journalId: Uint8Array;
-  /** Smaller segments and blocks than `limits` has, for journals in memory or in a database. */
+  /** Smaller segments and blocks than `limits` has, for journals in memory or in a database. A database also tells when it is full. */
   readonly journal?: Pick<JournalOptions, "segmentBytes" | "blockBytesMax" | "isDiskFull">;
   /** For a data folder in a database: true only if it is certain that no other replica has taken over. */
   readonly isCurrent?: (() => boolean) | undefined;

@@ -351,17 +351,20 @@ export class Postgres implements Engine {
 
 /** node-postgres ignores what it does not know, and would connect without TLS or without a check. */
 function refuseIgnoredTls(query: URLSearchParams): void {
-  const known =
-    /^(ssl(mode|cert|key|rootcert|negotiation|)=|ssl(sni|compression|password)=|ssl_min_protocol_version=TLSv1\.2$)/;
+  const understood = /^ssl(mode|cert|key|rootcert|negotiation|)=/;
+  // It ignores these too, but that skips no check. Node's own minimum is TLS 1.2.
+  const harmless = /^(ssl(sni|compression|password)=|ssl_min_protocol_version=TLSv1\.2$)/;
   // Hosted databases hand out URLs with `channel_binding` beside `sslmode`.
   const asksForTls = (key: string, value: string): boolean =>
     /ssl|tls/i.test(key) || (key === "channel_binding" && value === "require" && !query.has("sslmode"));
-  for (const [key, value] of query)
-    if (asksForTls(key, value) && !known.test(`${key}=${value}`))
+  for (const [key, value] of query) {
+    const option = `${key}=${value}`;
+    if (asksForTls(key, value) && !understood.test(option) && !harmless.test(option))
       throw badOption(
         `The database's URL has the option ${shown(key)}, which would be ignored.`,
         "Remove it. Use sslmode, sslrootcert, sslcert and sslkey.",
       );
+  }
   const modes = query.has("sslmode") ? query.getAll("sslmode") : [process.env["PGSSLMODE"] ?? ""];
   // We don't show the value: after a wrong separator, it may hold a password.
   if (modes.some((mode) => !/^(disable|allow|prefer|require|verify-(ca|full)|no-verify|)$/.test(mode)))

@@ -139,7 +139,7 @@ export class Journal {
     this.#copyForward();
   }
 
-  /** The disk has no room for another segment. Take no proposals: the rest of this segment is for records that can't be avoided. */
+  /** No room for another segment, or `isDiskFull` says so. Take no proposals: the rest of this segment is for records that can't be avoided. */
   get diskFull(): boolean {
     return this.#store.diskFull || this.#o.isDiskFull();
   }
