@@ -31,7 +31,7 @@ it("allows a jump at a no-op", () => {
 
 it("B32: finds no jump when a view change revives batches of a primary whose clock was ahead", () => {
   const group = new ByzantineGroup({ seed: 1, members: 4 });
-  for (const member of group.members) member.start();
+  group.start();
   group.run(100_000);
   reviveBatches(group, group.members[3]!);
   group.run(3_000_000);

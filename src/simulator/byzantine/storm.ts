@@ -1,5 +1,6 @@
 /** Random faults of a PBFT group: processes, links, disks and clocks. Each run uses some of them. */
 import type { AgentId } from "../../core/ids.ts";
+import { limits } from "../../core/limits.ts";
 import type { Prng } from "../../core/prng.ts";
 import { byzantineQuorum } from "../../core/quorum.ts";
 import { wallErrorMax, type ByzantineGroup } from "./group.ts";
@@ -162,7 +163,7 @@ export function reviveBatches(group: ByzantineGroup, member: Member): void {
   primary.setClock(2 * wallErrorMax);
   propose(primary, wallErrorMax);
   for (const id of group.names) if (id !== primary.id) group.deaf.set(id, new Set(["prepare"]));
-  for (let batch = 0; batch < 8; batch++) propose(primary, roundMicros);
+  for (let batch = 0; batch < limits.inFlightBatchesMax; batch++) propose(primary, roundMicros);
   group.isolate(primary.id);
   propose(member, 0);
   for (let step = 0; step < 1000 && member.core?.role === "follower"; step++) group.run(1000);

@@ -1,6 +1,5 @@
 /** What a liar can use: its own key, all messages that the liars have received, and their common plan. */
 import { unreachable } from "../../../core/assert.ts";
-import { emptyBytes } from "../../../core/bytes.ts";
 import type { AgentId, Sequence } from "../../../core/ids.ts";
 import type { Prng } from "../../../core/prng.ts";
 import { encodeNewView, encodeViewChange } from "../../../pbft/fields.ts";
@@ -76,16 +75,12 @@ export class LiarTools {
     const command = commandOf(`lie of ${this.id} ${this.#nextLie}`, this.#nextLie);
     this.#nextLie += 1;
     this.state.nextNumber = number + 1;
-    return this.signedRequest({ proposer: this.place, number, commands: command, signature: emptyBytes });
+    return this.state.signRequest(number, command);
   }
 
   signedRequest(request: Request): Request {
     if (request.proposer !== this.place) return request;
-    const { number } = request;
-    // A copy, since digests are remembered by object.
-    const digest = this.state.digests.ofRequest({ ...request });
-    const signature = this.state.sign("request", this.place, number, digest);
-    return { ...request, signature };
+    return this.state.signRequest(request.number, request.commands);
   }
 
   /** Signs the changed message again if it has the sender's signature. */
