@@ -97,6 +97,24 @@ describe("journal check", { timeout: 60_000 }, () => {
     expect(readdirSync(join(place.folder, ".quorate/agent_1"))).not.toContain("journal");
   });
 
+  test("a snapshot that is deleted while its agent runs is reported, and the advice saves the data", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    await place.run(["put", "k", "kept"]);
+    expect(await place.run(["backup", "saved"])).toMatchObject({ code: 0 });
+    const snapshots = join(place.folder, ".quorate/agent_1/snapshots");
+    for (const name of readdirSync(snapshots)) rmSync(join(snapshots, name));
+    const check = await place.run(["journal", "check"]);
+    expect(check).toMatchObject({ code: 1, stdout: expect.stringMatching(/main +\d+ +MISSING/) as string });
+    const { stdout } = await place.run(["doctor"]);
+    const [, advice = ""] = /is missing\n.*don't stop it.*: quorate (backup .*)/.exec(stdout) ?? [];
+    expect(await place.run(advice.split(" "))).toMatchObject({ code: 0 });
+    await place.stopServing();
+    expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
+    await place.serve();
+    expect(await place.run(["get", "k"])).toMatchObject({ stdout: "kept\n" });
+  });
+
   test("all journals are checked, even if one is lost, damaged or has no folder", async () => {
     await using place = new Workplace();
     await place.serve({ agents: 5 });

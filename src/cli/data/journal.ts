@@ -12,6 +12,7 @@ import {
 } from "../../journal/index.ts";
 import { notDone, unlessMalformed } from "../../core/errors.ts";
 import type { GroupName, LogIndex } from "../../core/ids.ts";
+import { shellQuoted } from "../../core/shell-quoted.ts";
 import { logCodecWith } from "../../log/codec.ts";
 import { pbftCodecWith } from "../../pbft/codec.ts";
 import { checksum, checksumRange } from "../../platform/checksum.ts";
@@ -49,7 +50,7 @@ export interface CheckedJournal {
   readonly inUseBy: number | undefined;
   readonly report: JournalReport;
   readonly snapshots: readonly SnapshotReport[];
-  /** Snapshots that a group starts from, and that are gone. Not looked for while the folder is in use. */
+  /** Snapshots that a group starts from, and that are gone. */
   readonly missingSnapshots: readonly SnapshotPlace[];
   /** Whether the journal and every snapshot are there and undamaged. */
   readonly sound: boolean;
@@ -129,29 +130,53 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
   const { agent, journal } = readIdentity(folder);
   requireJournal(folder);
   const inUseBy = await lockHolder(folder);
-  const needed: SnapshotPlace[] = [];
-  const lastOf = new Map<string, number>();
-  const noteNeeded = (group: GroupName, records: Iterable<Uint8Array>): void => {
-    // A running agent replaces its segments and snapshots while we read.
-    if (inUseBy !== undefined) return;
-    const { snapshot, last } = boundsOf(records);
-    lastOf.set(group, last);
-    if (snapshot !== undefined) needed.push({ group, index: snapshot });
-  };
-  const inspect = async (): Promise<JournalReport> =>
-    withDisk(join(folder, "journal"), async (disk) => inspectJournal(disk, journal, checksum, noteNeeded));
-  let report = await inspect();
+  const isInUse = inUseBy !== undefined;
+  const inspect = async (): Promise<Inspected> => inspectGroups(folder, journal, isInUse);
+  let found = await inspect();
   // If the agent has filled one segment after we read it, and begun the next, blocks seem to be missing. Real damage stays.
-  if (!report.sound && inUseBy !== undefined) report = await inspect();
+  if (!found.report.sound && isInUse) found = await inspect();
+  const { report, needed, lastOf } = found;
   const snapshots = await snapshotsIn(snapshotFolderOf(folder));
   const finished = snapshots.filter(({ state }) => state !== "unfinished");
-  const missingSnapshots = needed.filter(
-    ({ group, index }) => !finished.some((found) => found.group === group && found.index === index),
-  );
+  let missingSnapshots = needed.filter((place) => !isAmong(finished, place));
+  if (missingSnapshots.length > 0 && isInUse) {
+    // The agent deletes a snapshot once its journal names a newer one. So it is missing only if the journal still names it.
+    const later = await inspect();
+    missingSnapshots = missingSnapshots.filter((place) => isAmong(later.needed, place));
+  }
   const sound =
     report.sound && missingSnapshots.length === 0 && snapshots.every(({ state }) => state !== "damaged");
-  if (sound && inUseBy === undefined) requireEnds(folder, lastOf);
+  if (sound && !isInUse) requireEnds(folder, lastOf);
   return { agent, data: folder, inUseBy, report, snapshots, missingSnapshots, sound };
+}
+
+interface Inspected {
+  readonly report: JournalReport;
+  /** The snapshots that groups start from. */
+  readonly needed: readonly SnapshotPlace[];
+  readonly lastOf: ReadonlyMap<string, number>;
+}
+
+async function inspectGroups(folder: string, id: Uint8Array, isInUse: boolean): Promise<Inspected> {
+  const needed: SnapshotPlace[] = [];
+  const lastOf = new Map<string, number>();
+  const note = (group: GroupName, records: Iterable<Uint8Array>): void => {
+    try {
+      const { snapshot, last } = boundsOf(records);
+      lastOf.set(group, last);
+      if (snapshot !== undefined) needed.push({ group, index: snapshot });
+    } catch (error) {
+      // A running agent may recycle a segment between its scan and this read.
+      if (!isInUse) throw error;
+    }
+  };
+  const path = join(folder, "journal");
+  const report = await withDisk(path, async (disk) => inspectJournal(disk, id, checksum, note));
+  return { report, needed, lastOf };
+}
+
+function isAmong(places: readonly SnapshotPlace[], { group, index }: SnapshotPlace): boolean {
+  return places.some((place) => place.group === group && place.index === index);
 }
 
 /** A journal that was cut short, or an older copy, has no damaged block. Other files of the folder show that entries are missing. */
@@ -200,6 +225,15 @@ async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>)
 
 export const copySnapshot =
   "Copy a missing snapshot from the folder `snapshots` of a member that you trust, if one has that very file.";
+
+/** For a running agent. A backup makes it read its snapshot, and replace one that is missing or damaged. */
+export function replaceSnapshot(folder: string, group: string): string {
+  const snapshots = snapshotFolderOf(folder);
+  const first = existsSync(snapshots) ? "" : `mkdir ${shellQuoted(snapshots)} && `;
+  const backup = `quorate backup FILE --local --group ${shellQuoted(group)} --data ${shellQuoted(folder)}`;
+  return `If it still serves ${group}, don't stop it before it has a new snapshot. With pbft, further writes make one. Otherwise run this, twice if it fails: ${first}${backup}`;
+}
+
 const runIt =
   "start this agent while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member and does not start: quorate restore.";
 const replaceIt =
@@ -214,15 +248,20 @@ function linesOfLost({ agent, data, error }: Lost): string[] {
   return [`✖ ${agent}  ${data}  ${what}: ${error.message}  ${error.code}`, `  What to do: ${error.hint}`];
 }
 
-function linesOf({
-  agent,
-  data,
-  inUseBy,
-  report,
-  snapshots,
-  missingSnapshots,
-  sound,
-}: CheckedJournal): string[] {
+function adviceFor({ data, inUseBy, report, snapshots, missingSnapshots }: CheckedJournal): string[] {
+  if (inUseBy !== undefined && report.sound) {
+    const unusable = [...missingSnapshots, ...snapshots.filter(({ state }) => state === "damaged")];
+    return unusable.map(({ group }) => replaceSnapshot(data, group));
+  }
+  return [
+    ...(missingSnapshots.length > 0 ? [copySnapshot] : []),
+    `What to do: ${report.left === "rubble" ? replaceIt : runIt} See docs/cli.md.`,
+    withPbft,
+  ];
+}
+
+function linesOf(checked: CheckedJournal): string[] {
+  const { agent, data, inUseBy, report, snapshots, missingSnapshots, sound } = checked;
   const { segments, groups, groupsLost, left } = report;
   const records = segments.reduce((sum, segment) => sum + segment.records, 0);
   const use =
@@ -239,8 +278,7 @@ function linesOf({
     ),
     ...(groupsLost > 0 ? [`${counted(groupsLost, "group")} lost, with no name left to read.`] : []),
     ...(left === "rubble" ? ["Nothing in it can be read."] : []),
-    ...(missingSnapshots.length > 0 ? [copySnapshot] : []),
-    ...(sound ? [] : [`What to do: ${left === "rubble" ? replaceIt : runIt} See docs/cli.md.`, withPbft]),
+    ...(sound ? [] : adviceFor(checked)),
   ];
   return [
     `${sound ? "✔" : "✖"} ${agent}  ${data}  ${sound ? "sound" : "DAMAGED"}, ${counted(records, "record")} in ${counted(segments.length, "segment")}${use}`,

@@ -22,7 +22,7 @@ import {
 import { failureFrom } from "../failure.ts";
 import { type AgentFolder, readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
 import { otherPortFor } from "../cluster/free-ports.ts";
-import { checkJournal, copySnapshot } from "../data/journal.ts";
+import { checkJournal, copySnapshot, replaceSnapshot } from "../data/journal.ts";
 import { placeOf } from "../places.ts";
 import { remotePlace } from "../../client/diagnosis/agent-place.ts";
 import { byteSize, count, counted } from "../../platform/numbers.ts";
@@ -160,22 +160,24 @@ function checkValidity(found: Findings, credentials: Credentials, renew: string)
 /** Its journal and snapshots. */
 export async function checkDisk(found: Findings, dataFolder: string): Promise<void> {
   try {
-    const { report, snapshots, missingSnapshots } = await checkJournal(dataFolder);
+    const { report, snapshots, missingSnapshots, inUseBy } = await checkJournal(dataFolder);
+    const toDo = (group: string, ifStopped: string): string =>
+      inUseBy === undefined ? ifStopped : replaceSnapshot(dataFolder, group);
     const records = report.segments.reduce((sum, segment) => sum + segment.records, 0);
     const size = `${counted(records, "record")} in ${counted(report.segments.length, "segment")}`;
     if (report.sound) found.fine(`its journal is sound: ${size}`);
     else found.problem(`its journal is damaged: ${size}`, repairedByOthers);
     for (const { group, index } of missingSnapshots) {
       const what = `the snapshot of ${group} up to entry ${count(index)} is missing`;
-      found.problem(what, `${copySnapshot} ${repairedByOthers}`);
+      found.problem(what, toDo(group, `${copySnapshot} ${repairedByOthers}`));
     }
     if (snapshots.length === 0) return;
     const bytes = snapshots.reduce((sum, snapshot) => sum + snapshot.bytes, 0);
     const all = `${counted(snapshots.length, "snapshot")}, ${byteSize(bytes)}`;
     const damaged = snapshots.filter(({ state }) => state === "damaged");
     const which = damaged.map(({ group, index }) => `of ${group} up to entry ${count(index)}`).join(", ");
-    if (damaged.length === 0) found.fine(`${all}, all sound`);
-    else found.problem(`${all}; damaged: ${which}`, repairedByOthers);
+    if (damaged[0] === undefined) found.fine(`${all}, all sound`);
+    else found.problem(`${all}; damaged: ${which}`, toDo(damaged[0].group, repairedByOthers));
   } catch (error) {
     reportDataProblem(found, error);
   }
