@@ -10,6 +10,7 @@ import {
   inspectJournal,
   inspectingSnapshots,
 } from "../../journal/index.ts";
+import { DiskError } from "../../journal/disk.ts";
 import { notDone, unlessMalformed } from "../../core/errors.ts";
 import type { GroupName, LogIndex } from "../../core/ids.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -157,7 +158,12 @@ interface Inspected {
   readonly lastOf: ReadonlyMap<string, number>;
 }
 
-async function inspectGroups(folder: string, id: Uint8Array, isInUse: boolean): Promise<Inspected> {
+async function inspectGroups(
+  folder: string,
+  id: Uint8Array,
+  isInUse: boolean,
+  tries = 5,
+): Promise<Inspected> {
   const needed: SnapshotPlace[] = [];
   const lastOf = new Map<string, number>();
   const note = (group: GroupName, records: Iterable<Uint8Array>): void => {
@@ -171,8 +177,15 @@ async function inspectGroups(folder: string, id: Uint8Array, isInUse: boolean): 
     }
   };
   const path = join(folder, "journal");
-  const report = await withDisk(path, async (disk) => inspectJournal(disk, id, checksum, note));
-  return { report, needed, lastOf };
+  try {
+    const report = await withDisk(path, async (disk) => inspectJournal(disk, id, checksum, note));
+    return { report, needed, lastOf };
+  } catch (error) {
+    // It may also delete or rename one between our listing and our opening it.
+    const isGone = error instanceof DiskError && error.code === "ENOENT";
+    if (!isInUse || !isGone || tries === 1) throw error;
+    return inspectGroups(folder, id, isInUse, tries - 1);
+  }
 }
 
 function isAmong(places: readonly SnapshotPlace[], { group, index }: SnapshotPlace): boolean {

@@ -212,11 +212,13 @@ describe("an agent that runs", () => {
   });
 });
 
-test("a journal that its agent changes while we read it is not called damaged", async () => {
+test.each([
+  ["misses what the agent has written", []],
+  ["lists a segment that the agent then deletes", ["journal-00000009.segment"]],
+])("a journal in use is not called damaged if our first look %s", async (_, names) => {
   const agent = await run(place);
   agent.host({ name: "main", mechanism: "raft", members: [place.id], machines: {} });
   await until(() => agent.syncTimes.report() !== undefined, "its journal has a block");
-  // The first look misses what the agent has written.
-  using _list = vi.spyOn(NodeDisk.prototype, "list").mockReturnValueOnce([]);
+  using _list = vi.spyOn(NodeDisk.prototype, "list").mockReturnValueOnce(names);
   expect(await found()).toEqual([]);
 });
