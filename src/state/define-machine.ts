@@ -25,6 +25,7 @@ import {
   type MachineCall,
   resultCodec,
 } from "./calls.ts";
+import { EntryContext } from "./entry-context.ts";
 import { digestOf } from "./hash.ts";
 import {
   canonicalJson,
@@ -179,8 +180,10 @@ class PlainMachine implements CallMachine {
 
   apply(call: MachineCall, context: ApplyContext): Json | undefined {
     const command = functionNamed(this.#definition.commands, call.name);
-    // A rollback may reorder keys. Snapshots leave out an unused machine, so its first command works on a copy.
-    const box = this.#index === 0 ? { state: plainState(this.#box.state) } : this.#box;
+    // A rollback may reorder keys, and snapshots leave out an unused machine. So its first command works on a copy. Under the first
+    // rules they hold every machine, and we must reorder as the first release did.
+    const usesCopy = this.#index === 0 && !(context instanceof EntryContext && context.hasFirstRules);
+    const box = usesCopy ? { state: plainState(this.#box.state) } : this.#box;
     // Even if the command throws: it may have reached the state through an object of its own, which no rollback sees.
     this.#digest = undefined;
     const answer = changeAtomically(box, (view) => {

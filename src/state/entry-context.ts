@@ -1,5 +1,6 @@
 import { type ApplyContext, entryTerm, entryTime, Prng } from "../core/index.ts";
 import { decodeName } from "../core/text.ts";
+import type { RulesView } from "../core/rules.ts";
 import type { TableContext } from "./table.ts";
 
 const indexRange = 0x1_0000_0000;
@@ -25,6 +26,15 @@ export class EntryContext implements ApplyContext {
   #proposerTo = 0;
   #proposer: string | undefined;
   #prng: Prng | undefined;
+  readonly #rules: Pick<RulesView, "inForce">;
+
+  constructor(rules: Pick<RulesView, "inForce">) {
+    this.#rules = rules;
+  }
+
+  get hasFirstRules(): boolean {
+    return this.#rules.inForce.number === 1;
+  }
 
   /** Selects the entry at `offset`. The proposer's name is `bytes[proposerFrom … proposerTo)`. */
   setEntry(bytes: Uint8Array, offset: number, index: number, proposerFrom: number, proposerTo: number): void {

@@ -108,7 +108,7 @@ export class ReplicatedState {
   /** Separate from `#skipped`: many declined commands would push the repeats out of it. */
   #declined = new SkippedEntries();
   readonly #cursor = new EnvelopeCursor();
-  readonly #context = new EntryContext();
+  readonly #context: EntryContext;
   readonly #hash = emptyHash();
   readonly #answers = new AnswerWriter(answersBytes);
   readonly #replies = new AnswerWriter(repliesBytes);
@@ -132,6 +132,7 @@ export class ReplicatedState {
     });
     const own = { "": proposals, [accessMachine]: new TableMachine(grants) };
     this.#machines = new Machines({ ...machines, ...own }, { number: rules });
+    this.#context = new EntryContext(this.#machines);
     this.#context.ask = this.#machines.ask;
     this.access = new Access(this.#machines, (session) => this.#sessions.find(session));
   }

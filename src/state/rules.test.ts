@@ -106,6 +106,25 @@ describe("a command", () => {
     }
   });
 
+  it.each([
+    { rules: 1, first: "b" },
+    { rules: 2, first: "a" },
+  ])(
+    "S29: that is a machine's first and is rejected reorders keys as rules $rules did",
+    ({ rules, first: key }) => {
+      const seats: Machine = {
+        version: 1,
+        initial: () => ({ a: 1, b: 1 }),
+        commands: { add: (state: { a?: number }) => delete state.a && Number.NaN },
+        queries: { get: (state: object) => Object.keys(state)[0] },
+      };
+      const one = log({ rules }, seats);
+      one.open(1);
+      expect(add(one, 1)).toBe("rejected");
+      expect(total(one.state)).toBe(key);
+    },
+  );
+
   it("S10: without effect leaves the same snapshot at a member that restored under the first rules", () => {
     const [one, restored] = [log({ rules: 1 }), log({ rules: 1 })];
     one.open(1);
