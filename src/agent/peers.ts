@@ -58,7 +58,13 @@ export class Peers {
       logger,
       objection: (peer, key) => keys.objection(peer, key),
     });
-    network.listen({ linkChanged: (peer, up) => this.locator.linkChanged(peer, up) });
+    network.listen({
+      linkChanged: (peer, up) => {
+        this.locator.linkChanged(peer, up);
+        const address = network.addressOf(peer);
+        if (up && address !== undefined) keys.linkedAt(peer, address);
+      },
+    });
     this.#inquiry = new Inquiry({
       ...asker,
       groups: leaderless,

@@ -50,6 +50,8 @@ export class PeerKeys {
   readonly #groups: Map<string, KnownGroup>;
   /** The members of all configurations that this process has seen. */
   readonly #everMembers = new Set<AgentId>();
+  /** Where each peer was at our last link. Only `recover` reads them: a folder of `Agent.init` has no other record of the founders' addresses. */
+  readonly #addresses: Map<AgentId, string>;
   readonly #flush = (): void => this.flush();
   /** Whether there are changes that are not on disk. */
   #isStale = false;
@@ -60,7 +62,8 @@ export class PeerKeys {
   constructor(dataFolder: string, options: PeerKeysOptions) {
     this.#options = options;
     this.#path = join(dataFolder, fileName);
-    const { keys, groups } = readPeers(this.#path);
+    const { keys, groups, addresses } = readPeers(this.#path);
+    this.#addresses = addresses;
     this.#firstKeys = keys;
     this.#groups = groups;
   }
@@ -129,6 +132,16 @@ export class PeerKeys {
     if (before !== undefined && areSame(before.members, now) && before.learners.join() === learners.join())
       return;
     for (const id of new Set([...(before?.members.keys() ?? []), ...now.keys()])) this.#recheck(id);
+    this.#writeSoon();
+  }
+
+  linkedAt(peer: AgentId, address: string): void {
+    if (this.#addresses.get(peer) === address) return;
+    this.#addresses.set(peer, address);
+    this.#writeSoon();
+  }
+
+  #writeSoon(): void {
     this.#isStale = true;
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -213,7 +226,7 @@ export class PeerKeys {
   #write(): void {
     const keys = Object.fromEntries([...this.#firstKeys].map(([id, key]) => [id, publicKeyText(key)]));
     const groups = Object.fromEntries([...this.#groups].map(([name, group]) => [name, written(group)]));
-    writeJsonFile(this.#path, { format, keys, groups });
+    writeJsonFile(this.#path, { format, keys, groups, addresses: Object.fromEntries(this.#addresses) });
     this.#isStale = false;
   }
 }
@@ -221,11 +234,12 @@ export class PeerKeys {
 interface Peers {
   readonly keys: Map<AgentId, Uint8Array>;
   readonly groups: Map<string, KnownGroup>;
+  readonly addresses: Map<AgentId, string>;
 }
 
 /** Empty if the file does not exist. Throws `DATA_CORRUPT` and `DATA_VERSION`. */
 function readPeers(path: string): Peers {
-  const peers: Peers = { keys: new Map(), groups: new Map() };
+  const peers: Peers = { keys: new Map(), groups: new Map(), addresses: new Map() };
   if (!existsSync(path)) return peers;
   const value = readJsonFile(path, "list of peers");
   checkFormat(path, value["format"], format);
@@ -234,6 +248,8 @@ function readPeers(path: string): Peers {
       peers.keys.set(id as AgentId, bytesOf(key));
     for (const [name, group] of Object.entries(value["groups"] as Record<string, WrittenGroup>))
       peers.groups.set(name, read(group));
+    for (const [id, address] of Object.entries(value["addresses"] ?? {}))
+      peers.addresses.set(id as AgentId, String(address));
     return peers;
   } catch (cause) {
     throw corrupt(path, cause);
@@ -275,16 +291,23 @@ export function checkPeersFile(dataFolder: string): void {
   readPeers(join(dataFolder, fileName));
 }
 
+/** Where the folder's agent last had a link to each peer. Empty if the file is damaged. Throws `DATA_VERSION`. */
+export function lastAddresses(dataFolder: string): ReadonlyMap<AgentId, string> {
+  return unlessDamaged(dataFolder)?.addresses ?? new Map();
+}
+
 function newestKnown(dataFolders: readonly string[], group: string): KnownGroup | undefined {
-  const known = dataFolders.flatMap((path) => {
-    try {
-      return readPeers(join(path, fileName)).groups.get(group) ?? [];
-    } catch (error) {
-      if ((error as QuorateError).code === "DATA_CORRUPT") return [];
-      throw error;
-    }
-  });
+  const known = dataFolders.flatMap((path) => unlessDamaged(path)?.groups.get(group) ?? []);
   return known.toSorted((a, b) => b.index - a.index)[0];
+}
+
+function unlessDamaged(dataFolder: string): Peers | undefined {
+  try {
+    return readPeers(join(dataFolder, fileName));
+  } catch (error) {
+    if ((error as QuorateError).code === "DATA_CORRUPT") return undefined;
+    throw error;
+  }
 }
 
 /** The format in the file: founders have null instead of a key. */

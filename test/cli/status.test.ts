@@ -43,6 +43,24 @@ test("an agent that runs and tells no status, as before its repair, is neither w
   expect(put.stderr).toContain("Agent a does not serve the group main at the moment");
 });
 
+test("recover --force refuses a folder of `Agent.init` while the other members run", async () => {
+  await using place = new Workplace();
+  const start = async (id: string, others: string[] = []) => {
+    const agent = await Agent.start({ id, dataDir: id, listen: "127.0.0.1:0", join: others });
+    agent.group("main", { mechanism: "raft", members: ["a", "b"] });
+    return agent;
+  };
+  const { cluster } = Agent.init({ id: "a", dataDir: "a" });
+  Agent.init({ id: "b", dataDir: "b", cluster });
+  await using a = await start("a");
+  await using b = await start("b", [a.address]);
+  await b.group().propose("something to keep");
+  await b.close();
+  const { code, stderr } = await place.run(["recover", "--data", "b", "--force"]);
+  expect(code).toBe(1);
+  expect(stderr).toContain(`a (${a.address}) and b are enough to decide`);
+});
+
 test("doctor advises no command to start a folder of `Agent.init`", async () => {
   await using place = new Workplace();
   Agent.init({ id: "a", dataDir: "a" });

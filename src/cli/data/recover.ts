@@ -7,7 +7,7 @@ import { shellQuoted } from "../../core/shell-quoted.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import { readIdentity } from "../../files/data-folder.ts";
 import { divergedGroups, lostEnds } from "../../files/group-memory.ts";
-import { refusedPeers } from "../../files/peer-keys.ts";
+import { lastAddresses, refusedPeers } from "../../files/peer-keys.ts";
 import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../../files/recover.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import { askForKeys } from "../../net/identify-peer.ts";
@@ -208,7 +208,9 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   const { agent, groups } = survivor;
   const credentials = credentialsFor(keys, data);
   const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
+  const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
   const addresses = new Map<string, string>([
+    ...[...lastAddresses(data)].filter(([id]) => voters.has(id)),
     ...(clusterFileIfAny(data)?.agents ?? []).map(({ id, address }) => [id, address] as const),
     ...decided,
   ]);
@@ -232,7 +234,6 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   const sound = answering.filter(
     (view) => !anew.includes(view.id) && groups.some(({ group }) => isSound(view.groups.get(group))),
   );
-  const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
   const own = new Set<string>(groups.flatMap(({ group, before }) => (before.last > 0 ? [group] : [])));
   const theirs = answering.flatMap((view) => [...view.groups.values()]).filter(({ last }) => last > 0);
   const unasked = new Map<string, string>();
