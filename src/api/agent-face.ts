@@ -74,7 +74,9 @@ class AgentHost extends GroupHost implements RunningAgent {
     }
     if (members === undefined && !joining) {
       throw badOption(
-        `Agent ${this.id} does not host a group ${name} yet.`,
+        this.#runtime.failedGroups.includes(name)
+          ? `An error has ended the group ${name} at agent ${this.id}, so it must be opened anew.`
+          : `Agent ${this.id} does not host a group ${name} yet.`,
         "Give its `members`, this agent among them, or `joining: true` where the group is there already.",
       );
     }

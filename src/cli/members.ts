@@ -10,6 +10,7 @@ import { type AgentView, answerMsMax, queryAgent, queryAgents } from "../client/
 import { aboutNamesake } from "../client/diagnosis/namesakes.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
+import { isAgentFolder } from "./cluster/cluster-folder.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";
 import { openLog, rightsIn, type OpenLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
@@ -171,7 +172,8 @@ function roleCommand(
 function howToStop(ids: readonly string[], { data, agent }: ConnectionOptions): string {
   const stop = "If it still runs and is in no other group, you can stop it";
   // `down` takes the nearest folder, where an agent of another cluster may have the same name.
-  if (agent.length > 0) return `${stop}.`;
+  // It also refuses the folder of a single agent.
+  if (agent.length > 0 || (data !== undefined && isAgentFolder(data))) return `${stop}.`;
   return `${stop}: quorate down ${ids.join(" ")}${data === undefined ? "" : dataHint(data)}`;
 }
 

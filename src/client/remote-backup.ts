@@ -226,7 +226,7 @@ function notAnswered(agent: string, group: GroupName, failure: LinkFailure | und
       return notDone(
         "GROUP_MISMATCH",
         `The agent at ${agent} does not host a group ${group}.`,
-        "Check the group's name: quorate doctor lists the groups.",
+        "Check the group's name. `quorate doctor` lists the groups, also those that an error has ended.",
       );
   }
 }

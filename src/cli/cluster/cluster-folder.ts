@@ -202,7 +202,7 @@ function agentIn(dataFolder: string): AgentFolder {
     if (!isLoss(error)) throw error;
     const hint = isPresent(clusterFileIn(dataFolder))
       ? "Restore that file."
-      : "Restore that file. If `Agent.init` made this folder, it needs none: start its own program, and name the agent's own folder with --data.";
+      : "If `Agent.init` made this folder, it needs none: start its own program, and give --data that one folder. Otherwise restore that file.";
     const lost = refusal(error.code, error.message, hint);
     return { ...placeOf(dataFolder, basename(resolve(dataFolder)), ""), lost };
   }

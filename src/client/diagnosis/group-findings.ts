@@ -410,7 +410,7 @@ function compareDigests(found: Findings, statuses: readonly MemberStatus[]): voi
     const parts = [...byDigest].map(([digest, same]) => `${names(same)}: ${digest.slice(0, 12)}`);
     found.problem(
       `after entry ${count(applied)} their states differ: ${parts.join("; ")}`,
-      "A state machine is not deterministic, the programs or the founders' backups differ, old copies of data folders were put back, or memory is damaged. Stop the member whose state differs from the others', keep its folder, and report it.",
+      `A state machine is not deterministic, the programs or the founders' backups differ, old copies of data folders were put back, or memory is damaged. What to do: docs/operations.md, "Two states".`,
     );
   }
   const compared = Math.max(...byEntry.map(({ size }) => size));
