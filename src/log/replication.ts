@@ -237,7 +237,7 @@ export function receiveMatched(
   peer.lastAnswerBeat = leading.beat;
   const probed = peer.mode === "probe" ? ((peer.next - 1) as LogIndex) : undefined;
   if (!peer.acknowledged(message.matched, start)) return;
-  if (probed !== undefined && peer.mode === "replicate") peer.entryToCompare = probed;
+  if (probed !== undefined && peer.mode === "replicate") peer.entryToCompare ??= probed;
   peer.isSpare = peer.matched <= state.commitIndex;
   if (!peer.isSpare) advanceCommitIndex(state, leading);
   replicateTo(state, leading, peer);
@@ -252,7 +252,7 @@ export function receiveMatched(
  */
 function sendEntryToCompare(state: LogState, leading: LeaderState, peer: Progress): void {
   const { entryToCompare: index, load } = peer;
-  if (index === undefined || load !== undefined) return;
+  if (index === undefined || load !== undefined || peer.mode !== "replicate") return;
   peer.entryToCompare = undefined;
   if (index <= state.log.start) return;
   const held = state.log.runAt(index);
@@ -293,7 +293,10 @@ export function receiveRejected(
   peer.heard(state.now.monotonic);
   peer.lastAnswerBeat = leading.beat;
   const agreeing = state.log.lastOfTermAtMost(message.hintTerm, message.hintIndex);
-  if (peer.rejected(message.prevIndex, agreeing)) replicateTo(state, leading, peer);
+  if (!peer.rejected(message.prevIndex, agreeing)) return;
+  // The peer may take the entries of this probe, and be probed again before it answers. That probe would match at one of our own entries.
+  peer.entryToCompare = Math.min(peer.next - 1, peer.entryToCompare ?? Infinity) as LogIndex;
+  replicateTo(state, leading, peer);
 }
 
 /** If the peer answers heartbeats but not an append, the append was lost (pitfall 22). */

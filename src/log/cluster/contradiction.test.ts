@@ -6,7 +6,7 @@
 import { describe, expect, test } from "vitest";
 import { never, stampEntry, type LogIndex, type Run, type Term, type Ticket } from "../../core/index.ts";
 import type { Append } from "../messages.ts";
-import { append, command, runOf, TestCluster, texts, type TestAgent } from "./test-cluster.ts";
+import { append, command, runOf, TestCluster, texts, type Envelope, type TestAgent } from "./test-cluster.ts";
 import { preVoteRequestOf, voteRequest } from "./test-mechanism.ts";
 import { anchorOf, decide, snapshotFor, started as startedSmall } from "./test-stories.ts";
 
@@ -236,6 +236,28 @@ describe("an old copy and a lagging member elect a leader", () => {
       expect(texts(cluster.agent(2).committed)).toEqual(["a", "x", "y"]);
     }
   });
+
+  test.each([0, 1])(
+    "pitfall 26: R99: it also finds out if its answer to a probe is lost, and %i entries later it is probed again",
+    (later) => {
+      const cluster = lostBranch();
+      const [copied, , whole] = cluster.agents as [TestAgent, TestAgent, TestAgent];
+      cluster.propose(copied, "y", "z");
+      cluster.settle();
+      cluster.heal();
+      const isAcknowledgement = ({ from, message }: Envelope): boolean =>
+        from === whole.id && message.kind === "appendMatched";
+      cluster.delay(isAcknowledgement, () => {
+        cluster.tellLink(copied, whole, true);
+        cluster.settle();
+        if (later > 0) cluster.propose(copied, "later");
+        cluster.settle();
+      });
+      expect(texts(whole.log)).toEqual(["a", "b", "c", "z"]);
+      meet(cluster);
+      expect(whole.eventsOf("contradicted")).toHaveLength(1);
+    },
+  );
 
   test("the leader is told, and treats that member as absent", () => {
     const cluster = lostBranch();

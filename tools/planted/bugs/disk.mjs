@@ -338,12 +338,23 @@ export const diskBugs = [
     pitfall: 26,
     bug: "a leader never proves at which entry the logs agree",
     file: "src/log/replication.ts",
-    text: 'if (probed !== undefined && peer.mode === "replicate") peer.entryToCompare = probed;',
+    text: 'if (probed !== undefined && peer.mode === "replicate") peer.entryToCompare ??= probed;',
     becomes: "",
     unseen: noCopies,
     test: histories,
     title:
       "pitfall 26: R99: in a repeated term, the third agent finds out, whatever it remembers, and the others continue",
+  },
+  {
+    pitfall: 26,
+    bug: "a second probe makes a leader compare an entry that it has just sent",
+    file: "src/log/replication.ts",
+    text: "peer.entryToCompare ??= probed;",
+    becomes: "peer.entryToCompare = probed;",
+    unseen: noCopies,
+    test: histories,
+    title:
+      "pitfall 26: R99: it also finds out if its answer to a probe is lost, and 0 entries later it is probed again",
   },
   {
     pitfall: 26,
