@@ -13,7 +13,7 @@ const whyCharactersMax = 2000;
 
 export interface OpenBackup {
   readonly snapshot: FiledSnapshot;
-  /** Undefined if the piece is damaged or does not exist, or the backup is closed. */
+  /** Undefined if the piece is damaged or does not exist, or the backup is closed. Asking for the one after the last reports the backup as stored. */
   piece(number: number): SnapshotPiece | undefined;
   /** Idempotent. */
   close(): void;
@@ -27,7 +27,7 @@ export class GroupBackups {
   #open = 0;
   #lastAtMs: number | undefined;
 
-  /** When a client last read one to its end, in milliseconds since 1970. Undefined: not since the agent started. */
+  /** When a client last reported that it has stored one, in milliseconds since 1970. Undefined: not since the agent started. */
   get lastAtMs(): number | undefined {
     return this.#lastAtMs;
   }
@@ -73,18 +73,16 @@ export class GroupBackups {
     if (found.kind !== "found") return { kind: "failed", why: lostFileStart + found.kind };
     const { reader } = found;
     let isOpen = true;
-    let isDamaged = false;
     return {
       kind: "opened",
       backup: {
         snapshot: reader.snapshot,
         piece: (number) => {
           const count = pieceCount(reader.snapshot);
+          if (number === count) this.#lastAtMs = Date.now();
           if (!isOpen || number >= count) return undefined;
           const piece = reader.piece(number);
-          isDamaged ||= piece === undefined;
-          if (isDamaged) group.replaceSnapshot?.(index);
-          else if (number === count - 1) this.#lastAtMs = Date.now();
+          if (piece === undefined) group.replaceSnapshot?.(index);
           return piece;
         },
         close: () => {

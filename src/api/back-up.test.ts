@@ -248,6 +248,19 @@ describe("a backup", { timeout: 60_000 }, () => {
     await expect.poll(async () => backedUp(one, { existing: "replace" })).toHaveProperty("proven", "state");
   });
 
+  test("counts as the last backup only once its file is stored", async () => {
+    const one = await cluster(1);
+    await (await clientOf(one)).state.map.put("k", "1");
+    const hub = one.agents[0]!.hub("main")!;
+    const onProgress = (): void => {
+      throw new Error("no room");
+    };
+    await expect(backedUp(one, { onProgress })).rejects.toThrow("no room");
+    expect(hub.backedUpAtMs).toBeUndefined();
+    await backedUp(one);
+    await expect.poll(() => hub.backedUpAtMs).toBeDefined();
+  });
+
   test("an agent serves a limited number at a time", async () => {
     const one = await cluster(1);
     await enlarge(await clientOf(one));

@@ -35,6 +35,7 @@ export async function backUp(options: BackUpOptions): Promise<BackupReport> {
     writer.complete();
     const { report } = await readBackup(writer.temporary, machines, options);
     writer.keep(existing);
+    await remote.reportStored(signal);
     return report;
   } finally {
     writer?.discard();

@@ -42,6 +42,7 @@ const retriedCodes = new Set(["NO_QUORUM", "OVERLOADED", "DATA_CORRUPT"]);
 export const lostFileStart = "its file is ";
 /** Timeout for one piece, from the arrival of the one before: on a slow link, a piece waits behind the others. */
 const pieceMsMax = 30_000;
+const reportMsMax = 2000;
 
 export class RemoteBackup {
   readonly snapshot: FiledSnapshot;
@@ -139,6 +140,12 @@ export class RemoteBackup {
       // oxlint-disable-next-line no-await-in-loop -- in order; the next ones are on their way
       yield await this.#inTime(underWay.shift()!, number, signal);
     }
+  }
+
+  /** For the agent's metric of the last backup. Never rejects, and waits only briefly: the backup is good without it. */
+  async reportStored(signal: AbortSignal): Promise<void> {
+    const count = pieceCount(this.snapshot);
+    await this.#inTime(this.#piece(count), count, endsWithin(signal, reportMsMax)).catch(() => {});
   }
 
   /** Idempotent. */

@@ -19,7 +19,8 @@ export class ClientBackup {
         }
         const { backup } = result;
         this.close();
-        const idle = setTimeout(() => this.close(), limits.backupIdleMsMax).unref();
+        // Only the file is closed: a client may verify for longer before it reports the backup as stored.
+        const idle = setTimeout(() => backup.close(), limits.backupIdleMsMax).unref();
         this.#open = { group: hub.name, backup, idle };
         settle({ kind: "opened", snapshot: backup.snapshot });
       }),
