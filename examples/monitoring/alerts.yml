@@ -7,6 +7,15 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} does not answer. The next failure may stop its groups."
+      - alert: QuorateAgentRestarts
+        expr: changes(process_start_time_seconds{job="quorate"}[15m]) > 2
+        annotations:
+          summary: "{{ $labels.instance }} has started {{ $value }} times within 15 minutes."
+      - alert: QuorateVoterMissing
+        expr: max by (job, instance) (quorate_voters_unlinked) > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} has no link to {{ $value }} voters. The next failure may stop its groups."
       - alert: QuorateNoLeader
         expr: quorate_has_leader == 0
         for: 1m
@@ -48,6 +57,11 @@ groups:
         for: 1m
         annotations:
           summary: "No worker has taken the first task of {{ $labels.queue }} for {{ $value | humanizeDuration }}."
+      - alert: QuorateDeadLetters
+        expr: max by (job, group, queue) (quorate_queue_tasks{state="dead"}) > 0
+        for: 5m
+        annotations:
+          summary: "{{ $value }} tasks of {{ $labels.queue }} have used up their attempts."
       - alert: QuorateGatesInDoubt
         expr: max by (job, group) (quorate_gates_in_doubt) > 0
         for: 5m

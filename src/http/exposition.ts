@@ -6,6 +6,7 @@ export const metrics = {
   quorate_build_info: ["gauge", "Always 1. The labels say who the agent is, and what it runs."],
   quorate_clients: ["gauge", "Connections of clients, by protocol."],
   process_resident_memory_bytes: ["gauge", "Memory of the agent's process."],
+  process_start_time_seconds: ["gauge", "When the agent's process started."],
   quorate_disk_sync_seconds: [
     "histogram",
     "How long the agent waited for a sync: for the disk, then for its own event loop. Every decision waits for that.",
@@ -42,6 +43,10 @@ export const metrics = {
   ],
   quorate_applied_index: ["gauge", "The last entry in this agent's state."],
   quorate_members: ["gauge", "Members by role. Voters decide, learners only follow."],
+  quorate_voters_unlinked: [
+    "gauge",
+    "Other voters to which this member has no link: down, cut off or refused.",
+  ],
   quorate_member_lag_entries: [
     "gauge",
     "How far a member is behind, as the leader knows. With pbft: in batches, as each member knows.",
@@ -62,7 +67,7 @@ export const metrics = {
   ],
   quorate_last_backup_timestamp_seconds: [
     "gauge",
-    "When a client last read a whole backup from this agent since it started.",
+    "When a client last stored a backup from this agent since it started.",
   ],
 } as const;
 

@@ -102,6 +102,13 @@ test("an agent that is not a member does not report its copy of the state", asyn
   expect(text).not.toContain('quorate_gates_in_doubt{group="other"}');
 });
 
+test("voters without a link are counted", async () => {
+  host("split", { members: ["a", "b", "c"] });
+  const text = await scrape();
+  expect(text).toContain('quorate_voters_unlinked{group="split"} 2\n');
+  expect(text).toContain('quorate_voters_unlinked{group="main"} 0\n');
+});
+
 test("a group that an error has ended has no leader here, until it is opened again", async () => {
   host("closed").close();
   host("broken").failed(notDone("DATA_VERSION", "A state is missing.", "Add it."));
@@ -134,7 +141,7 @@ test.each(["/metrics", "/readyz"])("%s lets other work run between many groups",
   };
   const { id, clients, syncTimes } = agent.runtime;
   const groups = Array.from({ length: 40 }, (_, at) => `g${at}`);
-  const many = { id, clients, syncTimes, groups, failedGroups: [], hubs: [], hub };
+  const many = { id, clients, syncTimes, groups, failedGroups: [], hubs: [], links: [], hub };
   await agentRoutes
     .find((route) => route.path === path)!
     .run({ agent: many } as never)

@@ -49,6 +49,7 @@ export async function metricsOf(
 ): Promise<string> {
   const to = new Exposition();
   addAgent(to, agent);
+  const linked = new Set<string>([agent.id, ...agent.links.flatMap(({ id, up }) => (up ? [id] : []))]);
   await forEachGroup([...agent.groups, ...agent.failedGroups], async (name) => {
     const hub = agent.hub(name);
     const status = hub?.status();
@@ -57,7 +58,9 @@ export async function metricsOf(
       return to.add("quorate_has_leader", false, { group: name });
     addGroup(to, hub, status);
     // The copy of a removed agent stays as it was, and would raise alerts for ever.
-    if (takesPart(status)) await addState(to, hub, loggedNowMs(hub, status, monotonicMs()));
+    if (!takesPart(status)) return;
+    to.add("quorate_voters_unlinked", status.members.filter((id) => !linked.has(id)).length, { group: name });
+    await addState(to, hub, loggedNowMs(hub, status, monotonicMs()));
   });
   return to.text();
 }
@@ -67,6 +70,7 @@ function addAgent(to: Exposition, agent: AgentRuntime): void {
   to.add("quorate_build_info", 1, { agent: agent.id, version: programVersion, node: process.versions.node });
   for (const [protocol, count] of Object.entries(clients)) to.add("quorate_clients", count, { protocol });
   to.add("process_resident_memory_bytes", process.memoryUsage.rss());
+  to.add("process_start_time_seconds", performance.timeOrigin / 1000);
   to.addHistogram("quorate_disk_sync_seconds", syncTimes.histogram);
   to.add("quorate_disk_syncing_seconds", syncTimes.syncingMs(performance.now()) / 1000);
   to.add("quorate_keys_end_timestamp_seconds", credentials && credentials.endsAtMs / 1000);

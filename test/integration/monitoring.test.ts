@@ -102,6 +102,7 @@ describe.skipIf(missing !== undefined)("with Prometheus", { timeout: 60_000 }, (
     }
     const [doubts] = await prometheus.query('max(quorate_gates_in_doubt{group="main"})');
     expect(doubts?.value[1]).toBe("1");
+    expect((await prometheus.query("max(quorate_voters_unlinked)"))[0]?.value[1]).toBe("0");
     expect(new Set(Object.values(await prometheus.alerts()))).toEqual(new Set([""]));
   });
 
@@ -111,6 +112,10 @@ describe.skipIf(missing !== undefined)("with Prometheus", { timeout: 60_000 }, (
     /** Each series for two hours: its healthy values, and its faulty ones. */
     const series = [
       [`up{${labels}}`, "1x120", "0x120"],
+      [`process_start_time_seconds{${labels}}`, "0x115 6900x5", "0+60x120"],
+      [`quorate_voters_unlinked{${ofGroup}}`, "0x118 1x2", "1x120"],
+      [`quorate_queue_tasks{${ofGroup},queue="mail",state="dead"}`, "0x120", "1x120"],
+      [`quorate_queue_tasks{${ofGroup},queue="mail",state="ready"}`, "9x120", "9x120"],
       [`quorate_group_info{${ofGroup},mechanism="raft"}`, "1x120", "1x120"],
       // It can have no backup.
       [`quorate_group_info{${labels},group="signed",mechanism="pbft"}`, "1x120", "1x120"],
