@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
 import { postgresPrograms, type PostgresServer, startPostgres } from "../../bench/postgres.ts";
+import { Etcd } from "../../src/database/etcd.ts";
 import { schema } from "../../src/database/postgres.ts";
 import { Notes } from "../support/runtime.ts";
 import { journalIn } from "../support/database-place.ts";
@@ -609,11 +610,21 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
       await using agent = await Agent.start({ id, dataDir: folder });
       await agent.group().state.map.put("k", id, slow);
     }
-    const notes = new Notes();
-    await using tight = await Agent.start({ id: "c", dataDir: `${folder}&quota=1000000`, logger: notes });
+    await using tight = await Agent.start({ id: "c", dataDir: `${folder}&quota=1000000` });
     const { map } = tight.group().state;
     expect(await map.get("k", slow)).toMatchObject({ value: "b" });
     await expect(map.put("k", "c", { timeoutMs: 1000 })).rejects.toMatchObject({ code: "DISK_FULL" });
+  });
+
+  test("in etcd logs that others have filled it, also while nothing is written", async () => {
+    const notes = new Notes();
+    await using agent = await Agent.start({ id: "a", dataDir: urls.etcd(), logger: notes });
+    await agent.group().state.map.put("k", "a", slow);
+    const room = vi.spyOn(Etcd.prototype, "room");
+    onTestFinished(() => room.mockRestore());
+    // By then, the watch of a local disk would sleep.
+    await expect.poll(() => room.mock.calls.length).toBeGreaterThan(2);
+    room.mockResolvedValue(0);
     await expect.poll(() => notes.lines.join()).toContain("the disk is full");
   });
 

@@ -11,6 +11,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 
 import { TestKeys } from "../support/keys.ts";
+import { hasOpenssl, OpensslAuthority } from "../support/openssl-authority.ts";
 import { temporaryFolder } from "../support/runtime.ts";
 import { agentByHttp } from "../../src/http/test-agent-by-http.ts";
 
@@ -67,6 +68,21 @@ test.for([
     });
     expect(stdout).toContain('"entries":[]');
   }
+});
+
+test.skipIf(!hasOpenssl)("quorate.py trusts an intermediate authority without its root", async () => {
+  const folder = temporaryFolder();
+  const team = new OpensslAuthority(folder, "team", new OpensslAuthority(folder, "root"));
+  const agent = await agentByHttp(team.issue("a", [team]));
+  onTestFinished(async () => agent.close());
+  const script = "import quorate, sys; print(quorate.Quorate(sys.argv[1], keys=sys.argv[2]).get('absent'))";
+  // The agent trusts such a chain only if the client sends a host name.
+  const url = agent.url.replace("127.0.0.1", "localhost");
+  const { stdout } = await run("python3", ["-B", "-c", script, url, team.issue("ann", [team])], {
+    cwd: new URL("../../examples", import.meta.url),
+    env: { PATH: process.env["PATH"] },
+  });
+  expect(stdout).toBe("None\n");
 });
 
 test("a client acts in the name in its certificate, and in no other", async () => {

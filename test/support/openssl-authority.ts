@@ -32,7 +32,7 @@ export class OpensslAuthority {
     file = name,
     uses = "serverAuth,clientAuth",
   ): string {
-    this.#certify(file, name, `${forPeople}extendedKeyUsage=${uses}\n`, this);
+    this.#certify(file, name, `${forPeople}extendedKeyUsage=${uses}\nsubjectAltName=DNS:localhost\n`, this);
     const path = join(this.#folder, `${file}.pem`);
     const own = ["key", "crt"].map((kind) => readFileSync(join(this.#folder, `${file}.${kind}`), "utf8"));
     writeFileSync(path, [...own, ...authorities.map(({ certificate }) => certificate)].join(""));
