@@ -119,6 +119,20 @@ test("a standby reports a keys file that became unusable, and takes over with th
   await until(() => agentAt(1) !== undefined, "it takes over");
 });
 
+test("a standby warns if its keys are of another authority than those of the active replica", async () => {
+  const newKeys = async (): Promise<string> => (await TestKeys.make()).add("agent_1", { days: 100 });
+  const keys = await newKeys();
+  await startActive({ keys });
+  const warn = vi.fn<(line: string) => void>();
+  const logger = { ...silentLogger, warn };
+  for (const [id, own] of Object.entries({ same: keys, other: await newKeys() })) {
+    const standby = await Replica.start({ id, dataDir: "etcd://127.0.0.1:1", keys: own, logger });
+    onTestFinished(async () => standby.close());
+  }
+  await expect.poll(() => warn.mock.calls.join()).toContain("replica other may refuse the clients of a");
+  expect(warn.mock.calls.join()).not.toContain("replica same may refuse");
+});
+
 /** Another replica is active, and renews its lease. */
 async function mockActive(hasKeys: boolean): Promise<Disposable> {
   const names = { writer: "other", replica: "a", address: `127.0.0.1:${await freePort()}`, stopped: "" };

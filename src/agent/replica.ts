@@ -17,11 +17,13 @@ import { openEngine } from "../database/url.ts";
 import { HeadWatch, restoring } from "../database/watch.ts";
 import { leaseMs, offlineLeaseMs, Writer } from "../database/writer.ts";
 import { checkTuning } from "../driver/group-options.ts";
+import { anyCluster } from "../files/cluster-id.ts";
 import { readIdentity } from "../files/data-folder.ts";
 import { completeRecovery } from "../files/recover.ts";
 import { unmovedGroups } from "../files/recoveries.ts";
 import { DiskError } from "../journal/disk.ts";
 import { smallJournal } from "../journal/journal.ts";
+import { identifyPeer } from "../net/identify-peer.ts";
 import { agentCredentials, type Credentials, type KeyOptions } from "../net/tls/credentials.ts";
 import { formatAddress, type HostPort, isLoopback, isReachable, parseAddress } from "../platform/address.ts";
 import { type Logger, silentLogger, withoutErrors } from "../platform/logger.ts";
@@ -298,6 +300,17 @@ export class Replica {
     else if (target === undefined || (isLoopback(target.host) && !replica.endsWith(` at ${hostname()}`)))
       this.#logger.warn(
         `${address} can't be reached from here: replicas on several machines need keys, and an address to listen on`,
+      );
+    else if (hasKeys) void this.#checkKeys(replica, target);
+  }
+
+  /** The relay passes on bytes, so wrong keys would otherwise show only after a takeover. */
+  async #checkKeys(active: string, at: HostPort): Promise<void> {
+    const asker = { self: agentId(memberId), cluster: anyCluster, credentials: this.credentials };
+    const told = await identifyPeer(asker, at, asker.self, this.#closing.signal);
+    if (told instanceof QuorateError && told.code === "DENIED")
+      this.#logger.warn(
+        `replica ${this.#options.id} may refuse the clients of ${active} after a takeover: ${told.message} ${told.hint}`,
       );
   }
 
