@@ -36,6 +36,10 @@ test("a value is written as JSON.stringify writes it, or not at all", () => {
   );
 });
 
+test("an object with a class is left to JSON.stringify, which calls its toJSON", () => {
+  expect(putSmallJson({ at: new Date(0) }, new Uint8Array(200), 0)).toBe(notWritten);
+});
+
 test("a lease's row takes the fast path if the buffer has room", () => {
   const row = { places: 1, holdings: [{ claim: "9f.1", since: 1_798_234_000_007, ended: false }], none: [] };
   const { length } = JSON.stringify(row);

@@ -45,6 +45,8 @@ function putArray(items: readonly unknown[], bytes: Uint8Array, start: number, d
 }
 
 function putObject(object: object, bytes: Uint8Array, start: number, depth: number): number {
+  // A row of a user's table may hold a `Date`, or another object with `toJSON`.
+  if (object.constructor !== Object) return notWritten;
   let at = start;
   // oxlint-disable-next-line guard-for-in -- `Object.keys` would make an array; inherited keys are refused below.
   for (const key in object) {
