@@ -1,7 +1,6 @@
 import { type ApplyContext, entryTerm, entryTime, Prng } from "../core/index.ts";
 import { decodeName } from "../core/text.ts";
-import type { RulesView } from "../core/rules.ts";
-import type { TableContext } from "./table.ts";
+import type { Machines } from "./machines.ts";
 
 const indexRange = 0x1_0000_0000;
 const termRange = 0x20_0000;
@@ -13,27 +12,39 @@ export function loggedMs(bytes: Uint8Array, offset: number): number {
 
 /**
  * The `ApplyContext` of the command being applied. All commands share one object, so machines must not keep it. The
- * proposer's name and the random generator are created only on demand.
+ * proposer's name and the random generator are created only on demand. Add no public field: a command that spreads its
+ * context would then compute another state from an old log.
  */
 export class EntryContext implements ApplyContext {
   index = 0;
-  /** The `ClientId` of the command's session. */
-  client = "";
-  ask: TableContext["ask"] | undefined;
+  #client = "";
   #bytes: Uint8Array = new Uint8Array(0);
   #offset = 0;
   #proposerFrom = 0;
   #proposerTo = 0;
   #proposer: string | undefined;
   #prng: Prng | undefined;
-  readonly #rules: Pick<RulesView, "inForce">;
+  readonly #machines: Pick<Machines, "inForce" | "ask">;
 
-  constructor(rules: Pick<RulesView, "inForce">) {
-    this.#rules = rules;
+  constructor(machines: Pick<Machines, "inForce" | "ask">) {
+    this.#machines = machines;
+  }
+
+  /** The `ClientId` of the command's session. */
+  get client(): string {
+    return this.#client;
+  }
+
+  set client(client: string) {
+    this.#client = client;
+  }
+
+  get ask(): Machines["ask"] {
+    return this.#machines.ask;
   }
 
   get hasFirstRules(): boolean {
-    return this.#rules.inForce.number === 1;
+    return this.#machines.inForce.number === 1;
   }
 
   /** Selects the entry at `offset`. The proposer's name is `bytes[proposerFrom … proposerTo)`. */

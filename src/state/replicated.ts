@@ -133,7 +133,6 @@ export class ReplicatedState {
     const own = { "": proposals, [accessMachine]: new TableMachine(grants) };
     this.#machines = new Machines({ ...machines, ...own }, { number: rules });
     this.#context = new EntryContext(this.#machines);
-    this.#context.ask = this.#machines.ask;
     this.access = new Access(this.#machines, (session) => this.#sessions.find(session));
   }
 

@@ -125,6 +125,13 @@ describe("a command", () => {
     },
   );
 
+  it("S29: that spreads its context gets the fields of the first release", () => {
+    const commands = { add: (_state: object, _by: number, context: object) => Object.keys(context) };
+    const one = log({ rules: 1 }, { ...first, commands });
+    one.open(1);
+    expect(add(one, 1)).toEqual(["index", "random"]);
+  });
+
   it("S10: without effect leaves the same snapshot at a member that restored under the first rules", () => {
     const [one, restored] = [log({ rules: 1 }), log({ rules: 1 })];
     one.open(1);
