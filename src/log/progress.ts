@@ -51,8 +51,6 @@ export class Progress {
   lastAnswerBeat = 0;
   /** The open journal read for this peer. */
   load: Ticket | undefined;
-  /** An entry to send to the peer for comparison (R99), once the logs match and no other load is open. */
-  entryToCompare: LogIndex | undefined;
   /** In mode `snapshot`: the index of the snapshot that the peer is getting. */
   transfer: LogIndex | undefined;
   /** The leader's beat at the last request for that transfer. */

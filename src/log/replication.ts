@@ -60,13 +60,15 @@ function replicateTo(state: LogState, leading: LeaderState, peer: Progress): voi
   }
 }
 
-/** Asks whether the logs match before `next`. Includes the entries from there on if they are in memory. */
+/** Asks whether the logs match before `next`. Most probes include the entries from there on that are in memory. */
 function probe(state: LogState, leading: LeaderState, peer: Progress): void {
   if (state.log.termAt((peer.next - 1) as LogIndex) === undefined) {
     sendSnapshot(state, leading, peer);
     return;
   }
-  const packed = peer.next <= state.log.last ? packFrom(state, leading, peer.next) : undefined;
+  // A peer that has not matched yet must first compare an entry (R99). But a new leader can't spare that round trip.
+  const mayCarry = peer.matched > 0 || state.commitIndex < leading.firstIndex;
+  const packed = mayCarry && peer.next <= state.log.last ? packFrom(state, leading, peer.next) : undefined;
   if (packed === undefined) {
     sendUncounted(state, peer, peer.next, []);
     peer.probeSent = true;
@@ -237,34 +239,34 @@ export function receiveMatched(
   peer.lastAnswerBeat = leading.beat;
   const probed = peer.mode === "probe" ? ((peer.next - 1) as LogIndex) : undefined;
   if (!peer.acknowledged(message.matched, start)) return;
-  if (probed !== undefined && peer.mode === "replicate") peer.entryToCompare ??= probed;
+  if (probed !== undefined && peer.mode === "replicate") sendEntryToCompare(state, leading, peer, probed);
   peer.isSpare = peer.matched <= state.commitIndex;
   if (!peer.isSpare) advanceCommitIndex(state, leading);
   replicateTo(state, leading, peer);
-  sendEntryToCompare(state, leading, peer);
   sendCommit(state, leading, peer);
   if (leading.transfer?.to === peer.id) sendCampaignNow(state, leading, peer);
 }
 
 /**
  * The logs match by index and term. If two leaders ever had the same term, the entries may still differ, so the leader sends
- * the peer this one entry to compare (R99). Once after each probe.
+ * the peer this one entry to compare (R99). Once after each probe, and before new entries: a later probe would match at one of those.
  */
-function sendEntryToCompare(state: LogState, leading: LeaderState, peer: Progress): void {
-  const { entryToCompare: index, load } = peer;
-  if (index === undefined || load !== undefined || peer.mode !== "replicate") return;
-  peer.entryToCompare = undefined;
+function sendEntryToCompare(state: LogState, leading: LeaderState, peer: Progress, index: LogIndex): void {
   if (index <= state.log.start) return;
   const held = state.log.runAt(index);
   if (held !== undefined) {
     sendUncounted(state, peer, index, [entryIn(held, index)]);
     return;
   }
-  state.load(index, 1, (run) => {
+  const load = state.load(index, 1, (run) => {
+    if (load !== peer.load || !isStillPeer(state, leading, peer)) return;
+    peer.load = undefined;
     // The log may have been compacted since.
-    const isThere = run !== undefined && index > state.log.start && isStillPeer(state, leading, peer);
-    if (isThere) sendUncounted(state, peer, index, [entryIn(run, index)]);
+    if (run !== undefined && index > state.log.start)
+      sendUncounted(state, peer, index, [entryIn(run, index)]);
+    replicateTo(state, leading, peer);
   });
+  peer.load = load;
 }
 
 /**
@@ -293,10 +295,7 @@ export function receiveRejected(
   peer.heard(state.now.monotonic);
   peer.lastAnswerBeat = leading.beat;
   const agreeing = state.log.lastOfTermAtMost(message.hintTerm, message.hintIndex);
-  if (!peer.rejected(message.prevIndex, agreeing)) return;
-  // The peer may take the entries of this probe, and be probed again before it answers. That probe would match at one of our own entries.
-  peer.entryToCompare = Math.min(peer.next - 1, peer.entryToCompare ?? Infinity) as LogIndex;
-  replicateTo(state, leading, peer);
+  if (peer.rejected(message.prevIndex, agreeing)) replicateTo(state, leading, peer);
 }
 
 /** If the peer answers heartbeats but not an append, the append was lost (pitfall 22). */
@@ -354,7 +353,6 @@ function entriesLoaded(
     sendPacked(state, leading, peer, pack(state, piece.first, [piece]), "bulk");
   }
   replicateTo(state, leading, peer);
-  sendEntryToCompare(state, leading, peer);
 }
 
 /** A snapshot transfer ended. After a failure, a later heartbeat starts it again. */

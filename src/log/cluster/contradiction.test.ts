@@ -253,8 +253,8 @@ describe("an old copy and a lagging member elect a leader", () => {
         if (later > 0) cluster.propose(copied, "later");
         cluster.settle();
       });
-      expect(texts(whole.log)).toEqual(["a", "b", "c", "z"]);
       meet(cluster);
+      expect(texts(whole.log)).toEqual(["a", "b", "c"]);
       expect(whole.eventsOf("contradicted")).toHaveLength(1);
     },
   );

@@ -15,6 +15,7 @@ import type { ReplicatedLog } from "../replicated-log.ts";
 import { createCore, preVoteAnswerOf, voteAnswer } from "./test-mechanism.ts";
 import { append, is, runOf, TestCluster, texts, type Envelope } from "./test-cluster.ts";
 import { started } from "./test-membership.ts";
+import { skipComparison } from "./test-stories.ts";
 
 const to = (id: string) => (sent: Envelope) => sent.to === id;
 
@@ -261,6 +262,7 @@ describe("entries that are no longer in memory", () => {
     };
     for (const sent of cluster.take(to("a3"))) cluster.deliver(sent);
     answer();
+    skipComparison(cluster, leader);
     while (leader.loads.length > 0) cluster.load(leader);
     const onBulk = cluster.take(to("a3"));
     expect(onBulk.every(({ channel }) => channel === "bulk")).toBe(true);
@@ -287,6 +289,7 @@ describe("entries that are no longer in memory", () => {
     for (const sent of cluster.take(to("a3"))) cluster.deliver(sent);
     cluster.sync(cluster.agent(3));
     for (const sent of cluster.take(to("a1"))) cluster.deliver(sent);
+    skipComparison(cluster, leader);
     expect(leader.loads).toMatchObject([{ first: 2 }]);
     for (const sent of late) cluster.deliver(sent);
     cluster.take(() => true);
@@ -310,6 +313,7 @@ describe("entries that are no longer in memory", () => {
     for (const sent of cluster.take(to("a3"))) cluster.deliver(sent);
     cluster.sync(cluster.agent(3));
     for (const sent of cluster.take(to("a1"))) cluster.deliver(sent);
+    skipComparison(cluster, leader);
     cluster.load(leader);
     expect(cluster.take(is("append"))).toHaveLength(1);
     const asked: string[] = [];

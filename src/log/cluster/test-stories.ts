@@ -2,13 +2,19 @@
 import { agentId, type AgentId, type LogIndex, type Term } from "../../core/index.ts";
 import { encodeAnchor } from "../fields.ts";
 import type { BaseRecord } from "../messages.ts";
-import { TestCluster, type ClusterOptions, texts, type TestAgent } from "./test-cluster.ts";
+import { is, TestCluster, type ClusterOptions, texts, type TestAgent } from "./test-cluster.ts";
 import type { SnapshotFile } from "./test-agent.ts";
 
 export const a1: AgentId = agentId("a1");
 
 export function index(value: number): LogIndex {
   return value as LogIndex;
+}
+
+/** After a probe, a leader first loads one entry for the peer to compare (R99). This loads it, and drops the message. */
+export function skipComparison(cluster: TestCluster, leader: TestAgent): void {
+  cluster.load(leader);
+  cluster.take(is("append"));
 }
 
 /** An entry with a command of one letter has 57 bytes. */

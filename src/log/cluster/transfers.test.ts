@@ -5,7 +5,17 @@
 import { describe, expect, test } from "vitest";
 import { agentId, AssertionError, type Term } from "../../core/index.ts";
 import { is, texts } from "./test-cluster.ts";
-import { decide, index, leftBehind, modeOf, said, snapshotFor, started, type Story } from "./test-stories.ts";
+import {
+  decide,
+  index,
+  leftBehind,
+  modeOf,
+  said,
+  skipComparison,
+  snapshotFor,
+  started,
+  type Story,
+} from "./test-stories.ts";
 
 describe("a leader and a follower that lags far behind", () => {
   test("R35: the follower gets entries as long as the journal has them, however old", () => {
@@ -300,6 +310,7 @@ describe("a leader and a follower that lags far behind", () => {
     const hint = { prevIndex: index(7), hintIndex: index(1), hintTerm: term };
     cluster.tell(leader, left.id, { kind: "appendRejected", term, ...hint });
     cluster.tell(leader, left.id, { kind: "appendMatched", term, matched: index(1) });
+    skipComparison(cluster, leader);
     expect(leader.loads).toMatchObject([{ first: 2 }]);
     cluster.tell(leader, left.id, { kind: "appendMatched", term, matched: index(7) });
     cluster.snapshots.take(leader);
@@ -315,6 +326,7 @@ describe("a leader and a follower that lags far behind", () => {
     const hint = { prevIndex: index(7), hintIndex: index(1), hintTerm: term };
     cluster.tell(leader, left.id, { kind: "appendRejected", term, ...hint });
     cluster.tell(leader, left.id, { kind: "appendMatched", term, matched: index(1) });
+    skipComparison(cluster, leader);
     const { ticket } = leader.loads[0]!;
     expect(() =>
       cluster.step(leader, (core, out) => core.loaded(ticket, undefined, cluster.now, out)),
