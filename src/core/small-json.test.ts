@@ -37,7 +37,12 @@ test("a value is written as JSON.stringify writes it, or not at all", () => {
 });
 
 test("an object with a class is left to JSON.stringify, which calls its toJSON", () => {
-  expect(putSmallJson({ at: new Date(0) }, new Uint8Array(200), 0)).toBe(notWritten);
+  class Day {
+    toJSON(): string {
+      return "Monday";
+    }
+  }
+  expect(putSmallJson({ at: new Day() }, new Uint8Array(200), 0)).toBe(notWritten);
 });
 
 test("a lease's row takes the fast path if the buffer has room", () => {
