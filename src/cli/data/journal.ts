@@ -244,7 +244,7 @@ export function replaceSnapshot(folder: string, group: string): string {
   const snapshots = snapshotFolderOf(folder);
   const first = existsSync(snapshots) ? "" : `mkdir ${shellQuoted(snapshots)} && `;
   const backup = `quorate backup FILE --local --group ${shellQuoted(group)} --data ${shellQuoted(folder)}`;
-  return `If it still serves ${group}, don't stop it before it has a new snapshot. With pbft, further writes make one. Otherwise run this, twice if it fails: ${first}${backup}`;
+  return `If it still serves ${group}, don't stop it before it has a new snapshot. With pbft, further writes make one. Otherwise write to the group and run this, twice if it fails: ${first}${backup}`;
 }
 
 const runIt =
@@ -262,15 +262,12 @@ function linesOfLost({ agent, data, error }: Lost): string[] {
 }
 
 function adviceFor({ data, inUseBy, report, snapshots, missingSnapshots }: CheckedJournal): string[] {
+  const copy = missingSnapshots.length > 0 ? [copySnapshot] : [];
   if (inUseBy !== undefined && report.sound) {
     const unusable = [...missingSnapshots, ...snapshots.filter(({ state }) => state === "damaged")];
-    return unusable.map(({ group }) => replaceSnapshot(data, group));
+    return [...copy, ...unusable.map(({ group }) => replaceSnapshot(data, group))];
   }
-  return [
-    ...(missingSnapshots.length > 0 ? [copySnapshot] : []),
-    `What to do: ${report.left === "rubble" ? replaceIt : runIt} See docs/cli.md.`,
-    withPbft,
-  ];
+  return [...copy, `What to do: ${report.left === "rubble" ? replaceIt : runIt} See docs/cli.md.`, withPbft];
 }
 
 function linesOf(checked: CheckedJournal): string[] {

@@ -161,15 +161,15 @@ function checkValidity(found: Findings, credentials: Credentials, renew: string)
 export async function checkDisk(found: Findings, dataFolder: string): Promise<void> {
   try {
     const { report, snapshots, missingSnapshots, inUseBy } = await checkJournal(dataFolder);
-    const toDo = (group: string, ifStopped: string): string =>
-      inUseBy === undefined ? ifStopped : replaceSnapshot(dataFolder, group);
+    const toDo = (group: string): string =>
+      inUseBy === undefined ? repairedByOthers : replaceSnapshot(dataFolder, group);
     const records = report.segments.reduce((sum, segment) => sum + segment.records, 0);
     const size = `${counted(records, "record")} in ${counted(report.segments.length, "segment")}`;
     if (report.sound) found.fine(`its journal is sound: ${size}`);
     else found.problem(`its journal is damaged: ${size}`, repairedByOthers);
     for (const { group, index } of missingSnapshots) {
       const what = `the snapshot of ${group} up to entry ${count(index)} is missing`;
-      found.problem(what, toDo(group, `${copySnapshot} ${repairedByOthers}`));
+      found.problem(what, `${copySnapshot} ${toDo(group)}`);
     }
     if (snapshots.length === 0) return;
     const bytes = snapshots.reduce((sum, snapshot) => sum + snapshot.bytes, 0);
@@ -177,7 +177,7 @@ export async function checkDisk(found: Findings, dataFolder: string): Promise<vo
     const damaged = snapshots.filter(({ state }) => state === "damaged");
     const which = damaged.map(({ group, index }) => `of ${group} up to entry ${count(index)}`).join(", ");
     if (damaged[0] === undefined) found.fine(`${all}, all sound`);
-    else found.problem(`${all}; damaged: ${which}`, toDo(damaged[0].group, repairedByOthers));
+    else found.problem(`${all}; damaged: ${which}`, toDo(damaged[0].group));
   } catch (error) {
     reportDataProblem(found, error);
   }
