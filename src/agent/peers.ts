@@ -58,13 +58,7 @@ export class Peers {
       logger,
       objection: (peer, key) => keys.objection(peer, key),
     });
-    network.listen({
-      linkChanged: (peer, up) => {
-        this.locator.linkChanged(peer, up);
-        const address = network.addressOf(peer);
-        if (up && address !== undefined) keys.linkedAt(peer, address);
-      },
-    });
+    network.listen({ linkChanged: (peer, up) => this.locator.linkChanged(peer, up) });
     this.#inquiry = new Inquiry({
       ...asker,
       groups: leaderless,

@@ -109,7 +109,7 @@ export class PeerKeys {
 
   /** Whether the peer was a member, and no group has it any more. */
   wasRemoved(peer: AgentId): boolean {
-    return this.#everMembers.has(peer) && this.#keysInGroups(peer).length === 0;
+    return this.#everMembers.has(peer) && !this.#isMember(peer);
   }
 
   /** Checks a peer's key without storing it. Returns an error if it is wrong. */
@@ -138,7 +138,11 @@ export class PeerKeys {
   linkedAt(peer: AgentId, address: string): void {
     if (this.#addresses.get(peer) === address) return;
     this.#addresses.set(peer, address);
-    this.#writeSoon();
+    if (this.#isMember(peer)) this.#writeSoon();
+  }
+
+  #isMember(peer: AgentId): boolean {
+    return this.#keysInGroups(peer).length > 0;
   }
 
   #writeSoon(): void {
@@ -226,7 +230,8 @@ export class PeerKeys {
   #write(): void {
     const keys = Object.fromEntries([...this.#firstKeys].map(([id, key]) => [id, publicKeyText(key)]));
     const groups = Object.fromEntries([...this.#groups].map(([name, group]) => [name, written(group)]));
-    writeJsonFile(this.#path, { format, keys, groups, addresses: Object.fromEntries(this.#addresses) });
+    const addresses = Object.fromEntries([...this.#addresses].filter(([id]) => this.#isMember(id)));
+    writeJsonFile(this.#path, { format, keys, groups, addresses });
     this.#isStale = false;
   }
 }

@@ -101,6 +101,12 @@ export class TcpNetwork implements Network {
       this.#links.delete(peer);
     }
     this.add(peer, address);
+    this.#recordAddress(peer);
+  }
+
+  #recordAddress(peer: AgentId): void {
+    const link = this.#links.get(peer);
+    if (link?.isUp === true) this.options.keys?.linkedAt(peer, formatAddress(link.address));
   }
 
   remove(peer: AgentId): void {
@@ -293,6 +299,7 @@ export class TcpNetwork implements Network {
   }
 
   linkChanged(peer: AgentId, up: boolean): void {
+    this.#recordAddress(peer);
     for (const listener of this.#listeners) listener.linkChanged?.(peer, up);
   }
 

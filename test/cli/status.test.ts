@@ -59,6 +59,9 @@ test("recover --force refuses a folder of `Agent.init` while the other members r
   const { code, stderr } = await place.run(["recover", "--data", "b", "--force"]);
   expect(code).toBe(1);
   expect(stderr).toContain(`a (${a.address}) and b are enough to decide`);
+  await a.close();
+  const { stdout } = await place.run(["recover", "--data", "b"]);
+  expect(stdout).toContain(`it does not answer at ${a.address}, but may have moved`);
 });
 
 test("doctor advises no command to start a folder of `Agent.init`", async () => {

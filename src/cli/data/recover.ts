@@ -209,11 +209,11 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   const credentials = credentialsFor(keys, data);
   const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
   const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
-  const addresses = new Map<string, string>([
-    ...[...lastAddresses(data)].filter(([id]) => voters.has(id)),
+  const listed = new Map<string, string>([
     ...(clusterFileIfAny(data)?.agents ?? []).map(({ id, address }) => [id, address] as const),
     ...decided,
   ]);
+  const addresses = new Map([...[...lastAddresses(data)].filter(([id]) => voters.has(id)), ...listed]);
   addresses.delete(agent);
   const views = await Promise.all(
     [...addresses].map(async ([id, address]) => {
@@ -240,8 +240,7 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   for (const id of voters) {
     const denied = views.find((view) => view.id === id)?.denied;
     if (denied !== undefined) unasked.set(id, `it may be running. ${withoutStop(denied.message)}.`);
-    else if (id !== agent && !addresses.has(id))
-      unasked.set(id, "this folder lacks its address. Make sure that it never runs again.");
+    else if (id !== agent && !listed.has(id) && !at.has(id)) unasked.set(id, mayHaveMoved(addresses.get(id)));
   }
   const refusing = views.filter(({ id, denied }) => denied !== undefined && unasked.has(id));
   return {
@@ -254,6 +253,14 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
     // If even the keys of --keys are refused, we go on: agents of another cluster may have those addresses now.
     mayDecide: hasQuorum(survivor, keys === undefined ? [...answering, ...refusing] : answering),
   };
+}
+
+function mayHaveMoved(lastAddress: string | undefined): string {
+  const why =
+    lastAddress === undefined
+      ? "this folder lacks its address"
+      : `it does not answer at ${lastAddress}, but may have moved`;
+  return `${why}. Make sure that it never runs again.`;
 }
 
 /** A member that waits for its repair tells no status, and one that waits to join knows no members. */
