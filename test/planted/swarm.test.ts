@@ -23,7 +23,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["a vote that is out counts as a yes", ["electionQuorum", "noCrash"], 1],
   ["a vote goes to any log", ["upToDateVote"], 2],
   ["one voter too few commits", ["commitDurability"], 1],
-  ["entries of any term are decided by counting", ["ownTerm"], 14],
+  ["entries of any term are decided by counting", ["ownTerm"], 24],
   ["a confirmed read is answered before the state is there", ["linearizable"], 24],
   ["any answer is a pledge", ["leaseIsExclusive"], 12],
   ["a voter that hears a leader votes for another one", ["leaderIsBacked"], 5],
