@@ -73,6 +73,10 @@ export class Progress {
     return this.bulkThrough > this.matched;
   }
 
+  get neededSnapshot(): boolean {
+    return this.transferBeat > Number.NEGATIVE_INFINITY;
+  }
+
   heard(now: Micros): void {
     this.heardAt = now;
     this.hasAnswered = true;

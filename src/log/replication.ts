@@ -66,8 +66,8 @@ function probe(state: LogState, leading: LeaderState, peer: Progress): void {
     sendSnapshot(state, leading, peer);
     return;
   }
-  // A peer that has not matched yet must first compare an entry (R99). But a new leader can't spare that round trip.
-  const mayCarry = peer.matched > 0 || state.commitIndex < leading.firstIndex;
+  // A peer that has not matched yet must first compare an entry (R99). A new leader can't spare that round trip, and a snapshot has no entries.
+  const mayCarry = peer.matched > 0 || peer.neededSnapshot || state.commitIndex < leading.firstIndex;
   const packed = mayCarry && peer.next <= state.log.last ? packFrom(state, leading, peer.next) : undefined;
   if (packed === undefined) {
     sendUncounted(state, peer, peer.next, []);
@@ -237,7 +237,8 @@ export function receiveMatched(
     return peer.probeFrom((message.matched + 1) as LogIndex);
   peer.heard(state.now.monotonic);
   peer.lastAnswerBeat = leading.beat;
-  const probed = peer.mode === "probe" ? ((peer.next - 1) as LogIndex) : undefined;
+  // The answer may be to an earlier probe.
+  const probed = peer.mode === "probe" ? (Math.min(peer.next - 1, message.matched) as LogIndex) : undefined;
   if (!peer.acknowledged(message.matched, start)) return;
   if (probed !== undefined && peer.mode === "replicate") sendEntryToCompare(state, leading, peer, probed);
   peer.isSpare = peer.matched <= state.commitIndex;

@@ -6,7 +6,16 @@
 import { describe, expect, test } from "vitest";
 import { never, stampEntry, type LogIndex, type Run, type Term, type Ticket } from "../../core/index.ts";
 import type { Append } from "../messages.ts";
-import { append, command, runOf, TestCluster, texts, type Envelope, type TestAgent } from "./test-cluster.ts";
+import {
+  append,
+  command,
+  is,
+  runOf,
+  TestCluster,
+  texts,
+  type Envelope,
+  type TestAgent,
+} from "./test-cluster.ts";
 import { preVoteRequestOf, voteRequest } from "./test-mechanism.ts";
 import { anchorOf, decide, snapshotFor, started as startedSmall } from "./test-stories.ts";
 
@@ -258,6 +267,23 @@ describe("an old copy and a lagging member elect a leader", () => {
       expect(whole.eventsOf("contradicted")).toHaveLength(1);
     },
   );
+
+  test("R99: it takes no entry either if its answer arrives after the next probe has left", () => {
+    const cluster = lostBranch();
+    const [copied, , whole] = cluster.agents as [TestAgent, TestAgent, TestAgent];
+    cluster.propose(copied, "y", "z", "more");
+    cluster.settle();
+    cluster.heal();
+    const [late] = cluster.delay(is("appendMatched"), () => {
+      cluster.tellLink(copied, whole, true);
+      cluster.settle();
+    });
+    cluster.tellLink(copied, whole, true);
+    cluster.deliver(late!);
+    cluster.settle();
+    expect(whole.eventsOf("contradicted")).toHaveLength(1);
+    expect(texts(whole.log)).toEqual(["a", "b", "c"]);
+  });
 
   test("the leader is told, and treats that member as absent", () => {
     const cluster = lostBranch();

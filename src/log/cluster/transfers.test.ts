@@ -320,6 +320,27 @@ describe("a leader and a follower that lags far behind", () => {
     expect([modeOf(leader, left), leader.loads]).toEqual(["replicate", []]);
   });
 
+  test("the probe after a snapshot has entries, also if the follower has never matched this leader", () => {
+    const { cluster, leader, left } = leftBehind({ limits: { logHeldBytesMax: 1 } });
+    cluster.crash(leader);
+    cluster.restart(leader);
+    cluster.run(1000);
+    const next = cluster.leader!;
+    cluster.snapshots.take(next);
+    cluster.settle();
+    const { base } = next.core.status();
+    cluster.propose(next, "g");
+    cluster.settle();
+    const afterBase: number[] = [];
+    cluster.onSent = ({ to, message }) => {
+      if (to === left.id && message.kind === "append" && message.prevIndex === base)
+        afterBase.push(message.runs.length);
+    };
+    cluster.heal();
+    cluster.run(400);
+    expect([left.core.base?.index, said(left), afterBase[0]]).toEqual([base, "abcdefg", 1]);
+  });
+
   test("R31: if the journal lacks entries of the log, an assertion fails", () => {
     const { cluster, leader, left } = leftBehind();
     const term = 1 as Term;

@@ -349,7 +349,7 @@ export const diskBugs = [
     pitfall: 26,
     bug: "a second probe makes a leader compare an entry that it has just sent",
     file: "src/log/replication.ts",
-    text: "const mayCarry = peer.matched > 0 || state.commitIndex < leading.firstIndex;",
+    text: "const mayCarry = peer.matched > 0 || peer.neededSnapshot || state.commitIndex < leading.firstIndex;",
     becomes: "const mayCarry = true;",
     unseen: noCopies,
     test: histories,
