@@ -1,5 +1,4 @@
 /** Checks that a member never contradicts itself, also across restarts. */
-import { equal } from "node:assert/strict";
 import { concatBytes } from "../core/index.ts";
 import { pbftCodec } from "./codec.ts";
 import type { AnyMessage, TestMember } from "./test-member.ts";
@@ -25,7 +24,7 @@ export function promisesOf(member: TestMember, known: Map<string, string> = new 
     const matter = subjectOf(member, message);
     if (matter === undefined) continue;
     const bytes = bytesOf(message);
-    equal(bytes, known.get(matter) ?? bytes, `two different messages of ${matter}`);
+    if (bytes !== (known.get(matter) ?? bytes)) throw new Error(`two different messages of ${matter}`);
     known.set(matter, bytes);
   }
   return known;

@@ -133,10 +133,7 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
   const inUseBy = await lockHolder(folder);
   const isInUse = inUseBy !== undefined;
   const inspect = async (): Promise<Inspected> => inspectGroups(folder, journal, isInUse);
-  let found = await inspect();
-  // If the agent has filled one segment after we read it, and begun the next, blocks seem to be missing. Real damage stays.
-  if (!found.report.sound && isInUse) found = await inspect();
-  const { report, needed, lastOf } = found;
+  const { report, needed, lastOf } = await inspect();
   const snapshots = await snapshotsIn(snapshotFolderOf(folder));
   const finished = snapshots.filter(({ state }) => state !== "unfinished");
   let missingSnapshots = needed.filter((place) => !isAmong(finished, place));
@@ -158,11 +155,15 @@ interface Inspected {
   readonly lastOf: ReadonlyMap<string, number>;
 }
 
+/**
+ * A running agent may fill a segment after we read it, so that blocks seem to be missing, or delete one after we listed it. So we
+ * try again: real damage stays.
+ */
 async function inspectGroups(
   folder: string,
   id: Uint8Array,
   isInUse: boolean,
-  tries = 5,
+  tries = isInUse ? 5 : 1,
 ): Promise<Inspected> {
   const needed: SnapshotPlace[] = [];
   const lastOf = new Map<string, number>();
@@ -179,13 +180,12 @@ async function inspectGroups(
   const path = join(folder, "journal");
   try {
     const report = await withDisk(path, async (disk) => inspectJournal(disk, id, checksum, note));
-    return { report, needed, lastOf };
+    if (report.sound || tries === 1) return { report, needed, lastOf };
   } catch (error) {
-    // It may also delete or rename one between our listing and our opening it.
     const isGone = error instanceof DiskError && error.code === "ENOENT";
-    if (!isInUse || !isGone || tries === 1) throw error;
-    return inspectGroups(folder, id, isInUse, tries - 1);
+    if (!isGone || tries === 1) throw error;
   }
+  return inspectGroups(folder, id, isInUse, tries - 1);
 }
 
 function isAmong(places: readonly SnapshotPlace[], { group, index }: SnapshotPlace): boolean {
