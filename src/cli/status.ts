@@ -82,14 +82,16 @@ function show(group: string, views: readonly AgentView[], context: CommandContex
   const leader = findLeader(views, group)?.id ?? null;
   context.result({ group, leader, term, agents }, [
     ...agentsTable(rows, paint),
-    ...disagreementLines(group, views, paint),
+    ...alarmLines(group, views, paint),
     ...mechanismLines(rows, paint),
     ...snapshotLines(rows, paint),
   ]);
 }
 
-function disagreementLines(group: string, views: readonly AgentView[], paint: Paint): string[] {
-  return disagreementsIn(group, views).map((what) => paint("red", `${what}. See: quorate doctor`));
+function alarmLines(group: string, views: readonly AgentView[], paint: Paint): string[] {
+  const lacksLeader = views.some(({ groups }) => groups.has(group)) && findLeader(views, group) === undefined;
+  const alarms = [...disagreementsIn(group, views), ...(lacksLeader ? ["no leader is known here"] : [])];
+  return alarms.map((what) => paint("red", `${what}. See: quorate doctor`));
 }
 
 async function watch(
@@ -111,11 +113,7 @@ async function watch(
       const text = JSON.stringify(rows.map(({ status, ...row }) => ({ ...row, ...status, ...steady })));
       if (region.isLive) {
         const hint = out.paint("dim", "Ctrl-C ends this view; the agents keep running.");
-        region.draw([
-          ...agentsTable(rows, out.paint),
-          ...disagreementLines(options.group, views, out.paint),
-          hint,
-        ]);
+        region.draw([...agentsTable(rows, out.paint), ...alarmLines(options.group, views, out.paint), hint]);
       } else if (text !== last) show(options.group, views, context);
       last = text;
       const answered = views.find(({ report }) => report !== undefined)?.report?.cluster;

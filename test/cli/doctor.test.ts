@@ -127,6 +127,16 @@ describe("doctor", { timeout: 60_000 }, () => {
     expect(byFolder.page.findings.some(({ of }) => of === "agent_1")).toBe(false);
   });
 
+  test("is what `status` points to while no agent leads", async () => {
+    await using place = new Workplace();
+    await place.json(["up", "--agents", "2", "--detach", "--port", String(await freePort(2))]);
+    const status = async (): Promise<string> => (await place.run(["status"])).stdout;
+    const alarm = "no leader is known here. See: quorate doctor";
+    expect(await status()).not.toContain(alarm);
+    await place.json(["down", "agent_2"]);
+    await expect.poll(status, { timeout: 20_000 }).toContain(alarm);
+  });
+
   test("says that an agent was removed, whether it knows that or not, and does not blame the network", async () => {
     await using place = new Workplace();
     const start = ["up", "--agents", "4", "--detach", "--port", String(await freePort(4))];

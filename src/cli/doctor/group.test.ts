@@ -30,6 +30,18 @@ test("a healthy group", () => {
   ]);
 });
 
+test("without a leader, it does not say how many may fail", () => {
+  const findings = groupFindings("main", [leaderless("a"), leaderless("b"), leaderless("c")]);
+  expect(findings.map(({ what }) => what)).toContain("3 of 3 voters here, 2 needed");
+});
+
+test("a voter whose program is too old for the group's rules counts as missing", () => {
+  const upgraded = { report: { wireVersionMax: 3 }, status: { rules: { number: 2, kinds: {} } } };
+  const old = running("c", { status: { last: 9, committed: 9, applied: 9 } });
+  const findings = groupFindings("main", [old, running("a", upgraded), running("b", upgraded)]);
+  expect(issuesIn(findings)).toEqual(["warning: 2 of 3 voters here, 2 needed; missing: c"]);
+});
+
 test("an agent counts as removed only by its own word, or while there is a leader", () => {
   const status = { members: ["a", "b"], committed: 11, applied: 11 };
   const removed = "warning: c is not a member: it was removed, or is not added yet";

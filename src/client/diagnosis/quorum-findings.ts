@@ -2,6 +2,7 @@
 import { groupOption } from "../../core/ids.ts";
 import { areSameNames } from "../../core/members.ts";
 import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../core/quorum.ts";
+import { rulesAddedIn } from "../../driver/rules-messages.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
 import { count, counted } from "../../platform/numbers.ts";
 import type { Findings } from "./findings.ts";
@@ -48,10 +49,12 @@ function countVoters(
   const needed = neededOf(voters.length, quorums);
   const leading = views.find(({ id }) => id === leader?.id);
   const links = leading?.report?.links ?? [];
-  // It answers us, but acknowledges nothing: it has another founding or history, its disk hangs, or the leader has no link to it.
+  // It answers us, but acknowledges nothing: it has another founding or history, its program is too old, its disk hangs, or the
+  // leader has no link to it.
   const isMute = (id: string): boolean =>
     views.some((view) => view.id === id && isFoundedApart(view.groups.get(status.group) ?? status, status)) ||
     leading?.groups.get(status.group)?.peers.find((peer) => peer.id === id)?.objectsAt !== undefined ||
+    views.some((view) => view.id === id && isTooOld(view, status)) ||
     views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined) ||
     (here.has(id) && links.some((link) => link.id === id && !link.up));
   const away = voters.filter((id) => !here.has(id) || isMute(id));
@@ -70,7 +73,9 @@ function countVoters(
   ].join("; ");
   const spare = present + reached.length - needed;
   if (far.length + missing.length === 0) {
-    found.fine(reached.length > 0 ? what : `${what}: ${spare === 0 ? "none" : count(spare)} may fail`);
+    // Without a leader we don't know which voters work together.
+    const isKnown = reached.length === 0 && leader !== undefined;
+    found.fine(isKnown ? `${what}: ${spare === 0 ? "none" : count(spare)} may fail` : what);
     return;
   }
   const startThem = far.length === 0 ? "Start them" : "Check the network to them, and whether they run";
@@ -86,6 +91,11 @@ function countVoters(
   else if (far.length > 0)
     found.problem(what, `${because} they may be deciding without those here, which only need to reach them.`);
   else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
+}
+
+/** The group has taken newer rules, which that agent's program can't store. */
+export function isTooOld({ report }: AgentView, { rules }: GroupStatus): boolean {
+  return rules?.kinds !== undefined && report !== undefined && (report.wireVersionMax ?? 1) < rulesAddedIn;
 }
 
 /** With pbft, a signature counts only among those with the same members. */
