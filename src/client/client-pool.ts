@@ -6,7 +6,7 @@ import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
 import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
-import { foreignAgent } from "../net/dial.ts";
+import { foreignAgent, silenceHint } from "../net/dial.ts";
 import { type GroupStatus, takesPart } from "../net/gateway.ts";
 import { anyCluster, clusterIdText, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
@@ -360,6 +360,6 @@ export function silentAgent(target: string, timeoutMs: number): QuorateError {
   return notDone(
     "CANNOT_CONNECT",
     `No agent answers at ${target} within ${Math.ceil(timeoutMs)} ms.`,
-    "Start it, for example with `quorate up`, or check the address.",
+    silenceHint,
   );
 }

@@ -6,6 +6,7 @@ import { TestKeys } from "../../test/support/keys.ts";
 import { freePort } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
 import { anyCluster } from "../files/cluster-id.ts";
+import { unreachableAgent } from "./dial.ts";
 import { encodeFrame } from "./frame.ts";
 import { encodeWelcome } from "./handshake.ts";
 import { identifyPeer } from "./identify-peer.ts";
@@ -49,4 +50,15 @@ test.each([
   await new Promise<void>((resolve) => server.listen(at, resolve));
   const asker = { self: agentId("a"), cluster: welcome.cluster };
   expect(await identifyPeer(asker, at, welcome.agent)).toMatchObject({ code });
+});
+
+test.each([
+  ["connect ECONNREFUSED 127.0.0.1:7400", /^Start it/],
+  ["connect ENOENT agent.sock", /^Start it/],
+  ["connect ETIMEDOUT 10.0.0.2:7400", /network/],
+  ["connect EHOSTUNREACH 10.0.0.2:7400", /network/],
+  ["nothing came back within 600 ms", /network/],
+  ["it was silent for 1500 ms", /network/],
+])("the hint fits the cause: %s", (reason, hint) => {
+  expect(unreachableAgent("there", reason).hint).toMatch(hint);
 });

@@ -228,14 +228,19 @@ const systemReasons: Readonly<Record<string, string>> = {
   EAI_AGAIN: "names can't be looked up now",
 };
 
+/** A machine refuses a connection at once if no agent runs there. So silence has other causes. */
+export const silenceHint =
+  "Check the address and the network, and whether the agent is paused or overloaded: `quorate doctor`.";
+
 export function unreachableAgent(to: string | HostPort, reason: string): QuorateError {
   const [code = ""] = /\bE[A-Z_]{4,}\b/.exec(reason) ?? [];
   const words = systemReasons[code];
   const why = words === undefined ? reason : `${words} (${code})`;
+  const isSilent = /nothing came back|no way leads there|was silent/.test(why);
   return notDone(
     "CANNOT_CONNECT",
     `No agent answers at ${target(to)}: ${why}.`,
-    "Start it, for example with `quorate up`, or check the address.",
+    isSilent ? silenceHint : "Start it, for example with `quorate up`, or check the address.",
   );
 }
 
