@@ -250,6 +250,25 @@ describe("a task", () => {
     ]);
   });
 
+  it("that has run, but whose acknowledgement gets no answer, is not reported as failed", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const ending = new AbortController();
+    const warnings: string[] = [];
+    const listen = ({ message }: Error): void => void warnings.push(message);
+    process.on("warning", listen);
+    const work = ann.queues.work("mail", () => ann.connection.loseLeader(), {
+      signal: ending.signal,
+      ttlMs: 1000,
+    });
+    await during(100, bob.queues.enqueue("mail", "a letter"));
+    await small.pass(20_000);
+    ending.abort();
+    await during(6000, work);
+    process.removeListener("warning", listen);
+    expect(warnings).toEqual([expect.stringMatching(/^Task \d+ has run, but is not confirmed as done: /)]);
+  });
+
   it("that was lost while it ran is reported to onError, unlike one that `run` gave back", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];

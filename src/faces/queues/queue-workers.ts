@@ -73,24 +73,25 @@ export function checkWork<V extends Json>(
   return { run, ...checkWorkOptions(options) };
 }
 
-type ErrorListener = (error: unknown, task: Task) => void;
+/** `hasRun`: `run` has returned, and only the acknowledgement failed. */
+type ErrorListener = (error: unknown, task: Task, hasRun: boolean) => void;
 
 function checkListener(onError: unknown): ErrorListener {
   if (onError === undefined) return warnOnce();
-  if (typeof onError === "function") return onError as ErrorListener;
-  throw badOption(`onError is ${shown(onError)}.`, "Give a function that takes the error and the task.");
+  if (typeof onError !== "function")
+    throw badOption(`onError is ${shown(onError)}.`, "Give a function that takes the error and the task.");
+  return (error, task) => (onError as NonNullable<WorkOptions["onError"]>)(error, task);
 }
 
 function warnOnce(): ErrorListener {
   let hasWarned = false;
-  return (error, task) => {
+  return (error, task, hasRun) => {
     if (hasWarned) return;
     hasWarned = true;
-    const what = `Task ${task.id} failed at attempt ${task.attempt}: ${thrownMessage(error)}.`;
-    process.emitWarning(
-      `${what} It is tried again if it has attempts left. Give work() an onError to hear of others.`,
-      "QuorateWarning",
-    );
+    const what = hasRun
+      ? `Task ${task.id} has run, but is not confirmed as done: ${thrownMessage(error)}. A worker may do it again.`
+      : `Task ${task.id} failed at attempt ${task.attempt}: ${thrownMessage(error)}. It is tried again if it has attempts left.`;
+    process.emitWarning(`${what} Give work() an onError to hear of others.`, "QuorateWarning");
   };
 }
 
@@ -169,8 +170,10 @@ async function attempt<V extends Json>(
   { run, retryMs, signal, onError }: Work<V>,
   task: HeldTask<V>,
 ): Promise<void> {
+  let hasRun = false;
   try {
     await run(task);
+    hasRun = true;
     const wasEnded = task.isEnding;
     if (!(await task.acknowledge()) && !wasEnded) throw task.signal.reason;
   } catch (error) {
@@ -181,7 +184,7 @@ async function attempt<V extends Json>(
     }
     const delayMs = retryMs * 2 ** (task.attempt - 1);
     await task.giveBack({ delayMs: Math.min(delayMs, limits.leaseMsMax), reason });
-    onError(error, task);
+    onError(error, task, hasRun);
   }
 }
 
