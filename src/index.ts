@@ -114,7 +114,7 @@ export {
   type PanelQuestion,
   type Voter,
 } from "./faces/votes/panel.ts";
-export { askPerson } from "./faces/gates/ask-person.ts";
+export { askPerson } from "./faces/votes/ask-person.ts";
 export { modelVoter, type ModelVoterOptions } from "./faces/votes/model-voter.ts";
 export type { MapTransaction, TransactAnswer } from "./faces/map-transaction.ts";
 export { verifyCertificate } from "./agent/proofs/certificate.ts";

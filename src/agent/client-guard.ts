@@ -10,7 +10,7 @@ import {
   type ClientId,
   clientIds,
   deniedStart,
-  firstRights,
+  defaultRights,
   whyDenied,
   proofOf,
   type Rights,
@@ -108,7 +108,7 @@ export class ClientGuard {
     const isEnough = (rights: Rights): boolean => allows(rights, { role });
     const deciding = lacksToken
       ? all.find((rights) => !isEnough(rights))
-      : (all.find(isEnough) ?? all.find((rights) => rights.role !== "none") ?? firstRights(client));
+      : (all.find(isEnough) ?? all.find((rights) => rights.role !== "none") ?? defaultRights(client));
     return deciding && whyDenied(deciding, { role });
   }
 
@@ -124,7 +124,7 @@ export class ClientGuard {
     if (hub.access?.hasGrants !== true) return;
     this.#withGrants.set(hub.name, hub);
     for (const guest of this.#guests) {
-      const { role, prefixes } = guest.had.get(hub) ?? firstRights(guest.client);
+      const { role, prefixes } = guest.had.get(hub) ?? defaultRights(guest.client);
       const now = rightsIn(hub, guest.client);
       guest.had.set(hub, now);
       if (allows(now, { role, names: prefixes })) continue;
@@ -181,7 +181,7 @@ function ownerOf(hash: string, hubs: readonly GroupHub[]): ClientId | undefined 
 }
 
 function rightsIn(hub: GroupHub, client: ClientId): Rights {
-  return hub.access?.rightsOf(client) ?? firstRights(client);
+  return hub.access?.rightsOf(client) ?? defaultRights(client);
 }
 
 function refused(why: string): QuorateError {

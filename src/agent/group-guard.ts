@@ -9,7 +9,7 @@ import {
   type ClientId,
   clientIds,
   deniedStart,
-  firstRights,
+  defaultRights,
   whyDenied,
 } from "../state/access.ts";
 import { localClients } from "../state/grants.ts";
@@ -27,7 +27,7 @@ export function whyRequestDenied(
 ): string | undefined {
   if (client === clientIds.agent) return undefined;
   // The group is not up yet. A long poll may outlast that, and `ClientGuard` ends it only if its client had a right to lose.
-  if (access === undefined) return whyDenied(firstRights(client), { role: "read", names: [] });
+  if (access === undefined) return whyDenied(defaultRights(client), { role: "read", names: [] });
   if (kind === "query")
     return access.whyReadDenied(client, "question", (question as Questions["query"]).question);
   if (kind === "changes")

@@ -21,9 +21,9 @@ export interface DriverServices {
   readonly network: Network;
   readonly snapshots: DriverSnapshots;
   /** Limits how many snapshots are taken at the same time, since each keeps an old state in memory. */
-  readonly takings: Slots<object>;
+  readonly snapshotWriteSlots: Slots<object>;
   /** Limits how many snapshots are received at the same time. */
-  readonly arrivals: Slots<SnapshotReceiver>;
+  readonly snapshotReceiveSlots: Slots<SnapshotReceiver>;
   soon(task: () => void): void;
   /** Runs `task` now, or at the end of the current turn. */
   outsideTurn(task: () => void): void;

@@ -130,13 +130,13 @@ export class SnapshotReceiver {
       this.#abort(current);
     }
     if (this.#now < this.#pausedUntil) this.#sendEnded(from, snapshot, "failed");
-    else if (this.#group.host.arrivals.take(this, this.#touch)) this.#begin(from, snapshot);
+    else if (this.#group.host.snapshotReceiveSlots.take(this, this.#touch)) this.#begin(from, snapshot);
     else this.#waiting = { from, offer, at };
   }
 
   piece(from: AgentId, message: SnapshotPieceMessage): void {
     // All groups share the link, so their pieces wait behind this one.
-    for (const other of this.#group.host.arrivals.holders) {
+    for (const other of this.#group.host.snapshotReceiveSlots.holders) {
       if (other === this || other.#current?.from !== from) continue;
       other.#linkDelivered(other.#current);
       other.#group.touch();
@@ -222,13 +222,13 @@ export class SnapshotReceiver {
   }
 
   #begin(from: AgentId, snapshot: FiledSnapshot): void {
-    const { arrivals, snapshots } = this.#group.host;
+    const { snapshotReceiveSlots, snapshots } = this.#group.host;
     const arrival = snapshots.receive(snapshot, () => {
       if (this.#current !== undefined) this.#current.stalledAt = never;
       this.#group.touch();
     });
     if (arrival === undefined) {
-      arrivals.release(this);
+      snapshotReceiveSlots.release(this);
       this.#noRoom(from, snapshot);
       return;
     }
@@ -332,7 +332,7 @@ export class SnapshotReceiver {
 
   #drop(): void {
     this.#current = undefined;
-    this.#group.host.arrivals.release(this);
+    this.#group.host.snapshotReceiveSlots.release(this);
   }
 
   #report(news: ArrivalNews): void {

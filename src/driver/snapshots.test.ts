@@ -448,7 +448,7 @@ describe("a snapshot that the core wants at a checkpoint", () => {
 
   it("does not wait for the snapshot of another group", () => {
     const world = worldOf();
-    expect((world.group as GroupRunner).host.takings.take({}, () => {})).toBe(true);
+    expect((world.group as GroupRunner).host.snapshotWriteSlots.take({}, () => {})).toBe(true);
     reachCheckpoint(world);
     expect(world.files()).toEqual([file(5)]);
   });

@@ -193,7 +193,7 @@ export class GroupSnapshots {
 
   close(): void {
     this.#taking?.writer?.end();
-    if (this.#taking !== undefined) this.#group.host.takings.release(this);
+    if (this.#taking !== undefined) this.#group.host.snapshotWriteSlots.release(this);
     this.#taking = undefined;
     this.#hashing?.steps.return(undefined);
     this.#hashing = undefined;
@@ -275,8 +275,8 @@ export class GroupSnapshots {
     const { name, host, options, applying } = this.#group;
     const { state, hashSnapshot } = options;
     // A snapshot that the core wants at this checkpoint can't wait for other groups.
-    if (this.#group.core.snapshotDue === true) host.takings.takeAnyway(this);
-    else if (!host.takings.take(this, this.#touch)) return;
+    if (this.#group.core.snapshotDue === true) host.snapshotWriteSlots.takeAnyway(this);
+    else if (!host.snapshotWriteSlots.take(this, this.#touch)) return;
     // The group may still wait for its start (D53), and a core writes no record before its first wake.
     host.activate(this.#group);
     const { applied: index, appliedBytes } = applying;
@@ -334,7 +334,7 @@ export class GroupSnapshots {
     const result = taking?.result;
     if (taking === undefined || result === undefined) return;
     this.#taking = undefined;
-    this.#group.host.takings.release(this);
+    this.#group.host.snapshotWriteSlots.release(this);
     if (result.kind === "failed") {
       this.#takingFailed(taking.index, result.error);
       return;

@@ -48,7 +48,7 @@ export interface HistoryPage {
 export interface HistoryOptions {
   /** Log index to start from. Default: the oldest that the log still has. */
   readonly from?: number | undefined;
-  /** Keeps yielding new commands. Default: ends after those that were acknowledged before the loop began. */
+  /** Keeps yielding new commands. Default: ends once it has yielded all that were acknowledged before the loop began. */
   readonly follow?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -169,7 +169,7 @@ type CommandEntry = Pick<LoggedCommand, "index" | "timeMs" | "applied"> & {
   readonly what: What;
 };
 
-/** Undefined if the payload is malformed. The log does not record a state's kind, so we infer it from the command's first byte. */
+/** The log does not record a state's kind, so we try the map's format, then that of calls. Undefined if neither fits. */
 function commandIn(payload: Uint8Array): What | undefined {
   return unlessMalformed(() => {
     const { proposer, machine: state, command: bytes } = decodeCommandEnvelope(payload);

@@ -27,12 +27,12 @@ export async function askInTurns<Sent extends IndexedAnswer<unknown>>(
 ): Promise<Sent> {
   const { table, signal } = claim;
   const { clock, questions, siblings } = table.client;
-  let pollsFor: SharedWait | undefined;
+  let othersToWake: SharedWait | undefined;
   try {
     for (;;) {
       const sent = await ask();
       const dueMs = dueMsOf(sent.answer);
-      if (dueMs !== undefined || isForOne(sent.answer)) pollsFor = undefined;
+      if (dueMs !== undefined || isForOne(sent.answer)) othersToWake = undefined;
       if (dueMs === undefined) return sent;
       const key = JSON.stringify([table.machine, topic]);
       const shared =
@@ -45,10 +45,11 @@ export async function askInTurns<Sent extends IndexedAnswer<unknown>>(
         siblings.waits.set(key, shared);
         return shared.add(attempt, table, Math.min(dueMs, clockTickMs));
       };
-      if ((await questions.attempt(wait, { timeoutMs: claim.leftMs, signal })) === "poll") pollsFor = shared;
+      if ((await questions.attempt(wait, { timeoutMs: claim.leftMs, signal })) === "poll")
+        othersToWake = shared;
     }
   } finally {
-    pollsFor?.wakeAll();
+    othersToWake?.wakeAll();
   }
 }
 

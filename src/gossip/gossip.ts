@@ -142,7 +142,7 @@ export class Gossip implements Core<GossipProtocol> {
   get hasLeft(): boolean {
     const { isLeaving, card, roster } = this.membership;
     if (this.#isHandingOver) return false;
-    return isLeaving && (roster.thereCount === 0 || !this.#sender.isAbout(card.member));
+    return isLeaving && (roster.thereCount === 0 || !this.#sender.hasClaimAbout(card.member));
   }
 
   /** A seed may be about to answer, so the members that this agent knows may be far from all. */

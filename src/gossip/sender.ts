@@ -62,7 +62,7 @@ export class Sender {
   }
 
   /** Whether a claim about that member is still queued. */
-  isAbout(member: AgentId): boolean {
+  hasClaimAbout(member: AgentId): boolean {
     return this.#claims.get(member) !== undefined;
   }
 

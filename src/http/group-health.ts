@@ -10,12 +10,14 @@ import {
   newestOf,
   queryAgents,
 } from "../client/diagnosis/query-agents.ts";
+import { isAboutQuorum } from "../client/diagnosis/quorum-findings.ts";
+import { compareNames } from "../platform/name-order.ts";
 import { duration } from "../platform/numbers.ts";
 
 export interface MemberRow {
   readonly id: string;
   readonly address: string;
-  /** `unreachable` if it does not answer. */
+  /** `unreachable` if it does not answer; `silent` if it does, but tells no status of this group. */
   readonly role: string;
   /** How many decided entries it has yet to apply. */
   readonly behind?: number;
@@ -39,22 +41,21 @@ export async function healthOf(agent: AgentRuntime, group: string): Promise<Heal
     ...(leader !== undefined && { leader }),
     members: views
       .map((view) => memberRow(view, group, committed))
-      .toSorted((a, b) => (a.id < b.id ? -1 : 1)),
+      .toSorted((a, b) => compareNames(a.id, b.id)),
     findings: [
       // A lost quorum comes first, because it causes the other problems.
-      ...findings.filter(({ level }) => level === "problem").toSorted((a, b) => isCause(b) - isCause(a)),
+      ...findings
+        .filter(({ level }) => level === "problem")
+        .toSorted((a, b) => Number(isAboutQuorum(b)) - Number(isAboutQuorum(a))),
       ...findings.filter(({ level }) => level === "warning"),
     ],
   };
 }
 
-function isCause({ toDo = "" }: Finding): number {
-  return Number(toDo.startsWith("Nothing is decided"));
-}
-
 function memberRow({ id, address, report, groups }: AgentView, group: string, committed: number): MemberRow {
   const status = groups.get(group);
-  if (report === undefined || status === undefined) return { id, address, role: "unreachable", disk: "" };
+  if (report === undefined) return { id, address, role: "unreachable", disk: "" };
+  if (status === undefined) return { id, address, role: "silent", disk: "" };
   const { diskHangsMs, syncs } = report;
   const speed = syncs === undefined ? "" : `syncs in ${duration(syncs.medianMs)}`;
   const disk =

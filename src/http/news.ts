@@ -1,4 +1,4 @@
-/** Long polling: responses that wait for a change. */
+/** Responses that wait for a change (long polling, server-sent events), and the options of their calls. */
 import { QuorateError } from "../core/errors.ts";
 import type { Call, ReadCall, WatchOptions } from "../faces/options.ts";
 import { WatchStart } from "../faces/watch-start.ts";

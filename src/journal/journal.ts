@@ -32,7 +32,7 @@ export interface JournalOptions {
   readonly blockBytesMax?: number;
   /** With more segments than this, mostly obsolete ones are copied forward and recycled. Default `limits.segmentsKeptMax`. */
   readonly segmentsKeptMax?: number;
-  /** For a disk on which recycled segments take room, too. Called for each proposal. */
+  /** An extra test, for storage in which even a reused segment needs new room. Called for each proposal. */
   readonly isDiskFull?: () => boolean;
   /** The group's records up to `through` are durable. */
   readonly onDurable: (group: GroupName, through: RecordNumber) => void;
@@ -70,7 +70,7 @@ export interface JournalStatus {
 export class Journal {
   readonly #o: Required<JournalOptions>;
   readonly #groups: Map<GroupName, JournalGroup>;
-  /** Groups whose names are lost: any unknown name may be one of them. */
+  /** The number of groups whose names are lost: any unknown name may be one of them. */
   readonly #groupsLost: number;
   readonly #store: SegmentStore;
   /** The number of the segment that `open` began. */

@@ -49,7 +49,7 @@ export class Log {
   /** The log starts after this index. The entries up to here are in a snapshot. 0: there were none. */
   #start = 0 as LogIndex;
   #startTerm = 0 as Term;
-  /** The latest logged time up to the start. */
+  /** The logged time that `reset` was given. It counts while the log is empty. */
   #startTime = 0;
   #last = 0 as LogIndex;
 
@@ -62,7 +62,7 @@ export class Log {
   #points: Point[] = [];
   #bytesSincePoint = 0;
 
-  /** `keptBytesMax`: how much `compact` keeps. A small limit needs denser samples. */
+  /** `keptBytesMax`: how much of the log is kept behind a snapshot. A small limit needs denser samples. */
   constructor(keptBytesMax: number = limits.logKeptBytesMax) {
     this.#pointDistance = Math.min(keptBytesMax / 4, pointDistanceBytes);
   }

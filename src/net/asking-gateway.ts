@@ -25,14 +25,14 @@ import type {
 import type { Answers, HubRequest, Questions } from "./requests.ts";
 
 /** Every agent knows these questions. For the others, its program may be too old. */
-type FirstRequest = "query" | "changes" | "entries" | "campaign";
+type RequestKnownToAll = "query" | "changes" | "entries" | "campaign";
 
 /** What a caller is told: the agent's answer, or that none came. */
 export type Results = {
   readonly [Kind in HubRequest]:
     | Answers[Kind]
     | Lost
-    | (Kind extends FirstRequest ? never : { readonly kind: "tooOld" });
+    | (Kind extends RequestKnownToAll ? never : { readonly kind: "tooOld" });
 };
 
 export abstract class AskingGateway implements Gateway {
@@ -77,7 +77,7 @@ export abstract class AskingGateway implements Gateway {
     for (const listener of this.listeners) listener.clusterChanged?.();
   }
 
-  // ── released shorthands for `ask`; a new question needs none ──
+  // ── shorthands for `ask`, kept for compatibility; a new question needs none ──
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (result: QueryResult) => void): Cancel {
     return this.ask("query", { question, at }, done);

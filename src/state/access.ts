@@ -77,7 +77,7 @@ export function allows({ role, prefixes }: Rights, need: Need): boolean {
 }
 
 /** The rights of a client in a group that has granted nothing. */
-export function firstRights(client: ClientId): Rights {
+export function defaultRights(client: ClientId): Rights {
   return rightsUnder(client, () => undefined);
 }
 

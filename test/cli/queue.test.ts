@@ -201,7 +201,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     expect(await place.run(["queue", "take", "deploys"])).toMatchObject({ code: 1 });
     expect((await place.runProcess(enqueue)).stdout).toBe(`task ${String(id)} is in builds\n`);
     await place.json(["queue", "take", "builds"]);
-    expect((await place.run(enqueue)).stdout).toMatch(/done before/);
+    expect((await place.run(enqueue)).stdout).toMatch(/done already/);
     expect(await place.json(["queue", "take", "deploys"])).toMatchObject({ id: deploy["id"] });
     const early = await place.run(["queue", "enqueue", "deploys", "v44", "--after", "1000000"]);
     expect(early).toMatchObject({

@@ -23,7 +23,6 @@ export type Packed = undefined | boolean | number | Uint8Array | readonly Packed
 
 /** Real messages have five levels. */
 const depthMax = 16;
-const uint32Range = 0x1_0000_0000;
 
 /** A Go struct. An absent field has its zero value, so that old and new versions understand each other. */
 export class GoStruct {
@@ -116,11 +115,12 @@ function head(length: number, short: number, shortMax: number, long: number): Ui
   return length <= 0xffff ? bigEndian(long, length, 2) : bigEndian(long + 1, length, 4);
 }
 
+/** Only for whole numbers from 0 on: memberlist and Serf send no others. */
 function packedNumber(value: number): Uint8Array {
   if (value <= 0x7f) return Uint8Array.of(value);
   if (value <= 0xff) return bigEndian(0xcc, value, 1);
   if (value <= 0xffff) return bigEndian(0xcd, value, 2);
-  return value < uint32Range ? bigEndian(0xce, value, 4) : bigEndian(0xcf, value, 8);
+  return value <= uint32Max ? bigEndian(0xce, value, 4) : bigEndian(0xcf, value, 8);
 }
 
 function bigEndian(kind: number, value: number, size: number): Uint8Array {

@@ -46,7 +46,7 @@ type ParentRequest = "stop" | "letGo" | "lie";
 /** Set in the environment of the agents that we start. */
 export const parentVariable = "QUORATE_PARENT";
 
-/** Undefined for messages of other programs that may have started this one. */
+/** Another program may have started this one, so the message can be anything. Callers ignore kinds that they don't know. */
 export function requestIn(message: unknown): ParentRequest | undefined {
   const { kind } = Object(message) as { readonly kind?: ParentRequest };
   return kind;
@@ -91,7 +91,7 @@ export class AgentProcess {
   #reportTimer: Timer | undefined;
   #ending = "";
   /** Set while another process runs it. */
-  #elsewhere: Pick<SeenAgent, "pid"> | undefined;
+  #startedByOther: Pick<SeenAgent, "pid"> | undefined;
 
   constructor(options: AgentProcessOptions) {
     this.id = options.id;
@@ -103,7 +103,7 @@ export class AgentProcess {
   }
 
   get state(): AgentState {
-    return this.#elsewhere === undefined ? this.#state : "running";
+    return this.#startedByOther === undefined ? this.#state : "running";
   }
 
   /** Whether this process runs it, so that it ends with this one. */
@@ -112,7 +112,7 @@ export class AgentProcess {
   }
 
   get pid(): number | undefined {
-    return this.#child?.pid ?? this.#elsewhere?.pid;
+    return this.#child?.pid ?? this.#startedByOther?.pid;
   }
 
   /** It is starting, and still loading its data: the larger its state, the longer this takes. */
@@ -122,7 +122,9 @@ export class AgentProcess {
 
   /** Why it is down, or that another process runs it. */
   get note(): string {
-    return this.#elsewhere === undefined ? this.#ending : "started separately; Ctrl-C here does not stop it";
+    return this.#startedByOther === undefined
+      ? this.#ending
+      : "started separately; Ctrl-C here does not stop it";
   }
 
   /** Ended by Ctrl-C: a terminal signals every process, so an agent may get it before the process that started it. */
@@ -150,7 +152,7 @@ export class AgentProcess {
 
   /** Resolves once it listens, however long it loads; at once if it runs already. Rejects with its error. */
   async start(): Promise<void> {
-    if (this.#child !== undefined || this.#elsewhere !== undefined) return;
+    if (this.#child !== undefined || this.#startedByOther !== undefined) return;
     const { lost, program = mainFile, command = ["agent"], outlives: detached = false } = this.#options;
     if (lost !== undefined) this.#refuse(failureFrom(lost));
     const log = this.#openLog();
@@ -228,7 +230,7 @@ export class AgentProcess {
     child.unref();
     child.channel?.unref();
     this.#child = undefined;
-    this.#elsewhere = { pid: child.pid };
+    this.#startedByOther = { pid: child.pid };
   }
 
   /** Resolves to the reason once the process that we started has ended, also after `letGo`. */
@@ -240,8 +242,8 @@ export class AgentProcess {
   /** Records the result of a poll; undefined: it does not run. For our own child we ignore that, since we get its exit event. */
   seen(agent: SeenAgent | undefined): void {
     const isOurs = this.#child !== undefined;
-    if (agent === undefined && (isOurs || this.#elsewhere === undefined)) return;
-    if (!isOurs) this.#elsewhere = agent;
+    if (agent === undefined && (isOurs || this.#startedByOther === undefined)) return;
+    if (!isOurs) this.#startedByOther = agent;
     this.isSilent = agent !== undefined && agent.status === undefined && this.status !== undefined;
     if (!this.isSilent) this.status = agent?.status;
     this.#options.onChange();

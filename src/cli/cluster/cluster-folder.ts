@@ -35,7 +35,7 @@ import { checkQuorums } from "../../driver/group-options.ts";
 import { membersAfterChanges } from "../../files/peer-keys.ts";
 import { recoveriesOf } from "../../files/recoveries.ts";
 import { type CommandFailure, isDataLoss, refusal } from "../failure.ts";
-import { compareNames } from "../name-order.ts";
+import { compareNames } from "../../platform/name-order.ts";
 
 const clusterFileName = "cluster.json";
 /** With pbft: `cluster.json` as it was created. */

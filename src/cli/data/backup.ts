@@ -15,7 +15,7 @@ import { unlessInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { type ConnectionOptions, fileName, newCommand, wholeNumber, withConnection } from "../options.ts";
 import { agentPlaces, reachOf, runningPlaces } from "../places.ts";
-import { withProgress, backupFollower } from "../terminal/progress.ts";
+import { withProgress, backupProgress } from "../terminal/progress.ts";
 import type { AgentPlace } from "../../client/diagnosis/agent-place.ts";
 import { answerMsMax, queryAgents, queryFirst } from "../../client/diagnosis/query-agents.ts";
 import { byteSize, count } from "../../platform/numbers.ts";
@@ -88,7 +88,7 @@ async function sourceOf(options: BackupOptions, context: CommandContext): Promis
           at: options.local === true ? "local" : "linearizable",
           timeoutMs,
           machines: stockMachines(),
-          ...backupFollower(tell, context),
+          ...backupProgress(tell, context),
         });
         // After a crash, an agent learns only from a leader how much of its log is decided.
         if (status !== undefined && status.leader === undefined && status.last > taken.snapshot.index)

@@ -39,7 +39,7 @@ import {
 } from "../options.ts";
 import type { GroupChoice } from "../../files/cluster-file.ts";
 import { dataHint, upFolder } from "../places.ts";
-import { backupFollower, withProgress } from "../terminal/progress.ts";
+import { backupProgress, withProgress } from "../terminal/progress.ts";
 import { age } from "../../platform/numbers.ts";
 import { refusal, usageFailure } from "../failure.ts";
 
@@ -183,7 +183,7 @@ export async function backupToRestore(
   const states = recorded();
   const isExact = states !== undefined;
   const backup = await withProgress(context, async (tell) => {
-    const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context), {
+    const read = await readBackup(file, recorded() ?? stockMachines(), backupProgress(tell, context), {
       isExact,
     });
     return later === undefined ? read : addLaterActions(read, later, recorded() ?? stockMachines());
@@ -201,7 +201,7 @@ export async function backupToRestore(
     );
   const fill: Fill = async (dataFolder, cluster, id) =>
     withProgress(context, async (tell) =>
-      restoreInto(dataFolder, backup, cluster, backupFollower(tell, context, id)),
+      restoreInto(dataFolder, backup, cluster, backupProgress(tell, context, id)),
     );
   return { report: backup.report, fill, warnings, needsProgram };
 }

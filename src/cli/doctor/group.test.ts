@@ -5,6 +5,7 @@ import { notDone } from "../../core/errors.ts";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import { disagreementsIn, groupFindings, memberFindings } from "../../client/diagnosis/group-findings.ts";
+import { isAboutQuorum } from "../../client/diagnosis/quorum-findings.ts";
 import { clusterFindings } from "./cluster-checks.ts";
 import { elsewhere, issuesIn, leaderless, running, silent, unreached } from "./test-views.ts";
 
@@ -33,6 +34,11 @@ test("a healthy group", () => {
 test("without a leader, it does not say how many may fail", () => {
   const findings = groupFindings("main", [leaderless("a"), leaderless("b"), leaderless("c")]);
   expect(findings.map(({ what }) => what)).toContain("3 of 3 voters here, 2 needed");
+});
+
+test.each([silent, unreached])("a lost quorum can be told from the problems that it causes", (away) => {
+  const findings = memberFindings("main", [leaderless("a"), away("b"), away("c")]);
+  expect(findings.filter(({ level }) => level === "problem").map(isAboutQuorum)).toEqual([false, true]);
 });
 
 test("a voter whose program is too old for the group's rules counts as missing", () => {

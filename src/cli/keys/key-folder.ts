@@ -21,7 +21,7 @@ import {
   type Party,
 } from "../../net/tls/credentials.ts";
 import { type CommandFailure, refusal, usageFailure, withHint } from "../failure.ts";
-import { compareNames } from "../name-order.ts";
+import { compareNames } from "../../platform/name-order.ts";
 import { dayMs } from "../../core/time-text.ts";
 
 export interface KeyFile extends Party {

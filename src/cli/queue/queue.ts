@@ -125,7 +125,7 @@ function enqueueCommand(context: CommandContext): Command {
     )
     .option(
       "--request-id <id>",
-      "a retry with the same id adds no second task, and says if the first was done before",
+      "a retry with the same id adds no second task, and says if the task is done already",
     );
   return context.act(withConnection(command), async (queue: string, value: Json, options: EnqueueOptions) => {
     const { key, delay: delayMs, attempts: attemptsMax, after, requestId, file } = options;
@@ -139,7 +139,7 @@ function enqueueCommand(context: CommandContext): Command {
     const place = requestId === undefined ? "in" : await placeOf(group, queue, id);
     const name = shownText(queue);
     if (place === "over") {
-      const said = `task ${id} is no longer in ${name}: it was done before, removed, or retried under a new id`;
+      const said = `task ${id} is no longer in ${name}: it is done already, or was removed or retried under a new id`;
       context.result({ queue, id, isOver: true }, [said]);
     } else {
       context.result({ queue, id }, [
@@ -177,7 +177,8 @@ function takeCommand(context: CommandContext): Command {
       if (task === undefined) throw noTask(queue, options.wait);
       // Printed before it is acknowledged: a task may be printed twice, but is never lost.
       const { id, value, key, attempt } = task;
-      const ifLost = "The task could not be printed, and goes back into its queue.";
+      const ifLost =
+        "The task could not be printed, so it goes back into its queue, or becomes a dead letter if this was its last attempt.";
       await unlessInterrupted(
         context.interrupts,
         context.deliver({ queue, id, value, key, attempt }, [textFromValue(value)], ifLost),

@@ -37,7 +37,7 @@ const purposes: Readonly<Record<Purpose, string>> = {
 };
 
 /** Reports the progress of a backup or restore, and lets Ctrl-C stop it. `agent`: whose folder is written. */
-export function backupFollower(tell: Tell, { interrupts }: CommandContext, agent = ""): ProgressListener {
+export function backupProgress(tell: Tell, { interrupts }: CommandContext, agent = ""): ProgressListener {
   return {
     signal: interrupts,
     onProgress: (purpose, bytes, total) => {

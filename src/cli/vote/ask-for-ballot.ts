@@ -1,4 +1,4 @@
-import { askInTerminal } from "../../faces/gates/ask-person.ts";
+import { askInTerminal } from "../../faces/votes/ask-person.ts";
 import type { MotionState } from "../../faces/votes/motion-face.ts";
 import type { CommandContext } from "../context.ts";
 import { interruption, usageFailure } from "../failure.ts";

@@ -5,7 +5,7 @@ import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../cor
 import { rulesAddedIn } from "../../driver/rules-messages.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
 import { count, counted } from "../../platform/numbers.ts";
-import type { Findings } from "./findings.ts";
+import type { Finding, Findings } from "./findings.ts";
 import { type AgentView, agentsReaching, isRunning, type KnownLeader, mayRunUnseen } from "./query-agents.ts";
 import { namesakesOfKind } from "./namesakes.ts";
 
@@ -91,6 +91,11 @@ function countVoters(
   else if (far.length > 0)
     found.problem(what, `${because} they may be deciding without those here, which only need to reach them.`);
   else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
+}
+
+/** Whether {@link checkQuorum} made this finding. */
+export function isAboutQuorum({ what }: Finding): boolean {
+  return / here, \d+ needed/.test(what);
 }
 
 /** The group has taken newer rules, which that agent's program can't store. */

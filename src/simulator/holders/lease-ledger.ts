@@ -63,7 +63,7 @@ export class LeaseLedger {
     }
   }
 
-  /** Whether its holder may still act under it. */
+  /** Whether its holder has not released it yet. */
   isHeld(holding: ObservedGrant): boolean {
     return this.#holdings.has(holding);
   }

@@ -127,9 +127,9 @@ export const snapshotBugs = [
     pitfall: 16,
     bug: "a snapshot that could not be taken is the last one",
     file: "src/driver/snapshots.ts",
-    text: "    this.#taking = undefined;\n    this.#group.host.takings.release(this);\n",
+    text: "    this.#taking = undefined;\n    this.#group.host.snapshotWriteSlots.release(this);\n",
     becomes:
-      '    this.#taking = undefined;\n    if (result.kind === "stored") this.#group.host.takings.release(this);\n',
+      '    this.#taking = undefined;\n    if (result.kind === "stored") this.#group.host.snapshotWriteSlots.release(this);\n',
     test: "src/driver/snapshots.test.ts",
     title: "D30: is reported once, has no other effect, and is tried again later",
   },

@@ -1,6 +1,6 @@
 /** A person at the terminal as a voter. */
 import { askLine } from "../../platform/ask-line.ts";
-import type { Voter } from "../votes/panel.ts";
+import type { Voter } from "./panel.ts";
 
 export interface TerminalQuestion {
   readonly question: string;
