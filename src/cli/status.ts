@@ -10,7 +10,13 @@ import { atActiveReplica } from "./agents/in-database.ts";
 import type { QuorateError } from "../core/errors.ts";
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { agentPlaces, startCommand } from "./places.ts";
-import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
+import {
+  type AgentView,
+  answerMsMax,
+  findLeader,
+  newestOf,
+  queryAgents,
+} from "../client/diagnosis/query-agents.ts";
 import { disagreementsIn } from "../client/diagnosis/group-findings.ts";
 import type { Paint } from "./terminal/colours.ts";
 import { addressOf, servesPage, urlOf } from "./page-url.ts";
@@ -89,7 +95,9 @@ function show(group: string, views: readonly AgentView[], context: CommandContex
 }
 
 function alarmLines(group: string, views: readonly AgentView[], paint: Paint): string[] {
-  const lacksLeader = views.some(({ groups }) => groups.has(group)) && findLeader(views, group) === undefined;
+  // An agent that has joined knows no members, and so no leader, until it is added.
+  const hasMembers = (newestOf(views, group)?.members.length ?? 0) > 0;
+  const lacksLeader = hasMembers && findLeader(views, group) === undefined;
   const alarms = [...disagreementsIn(group, views), ...(lacksLeader ? ["no leader is known here"] : [])];
   return alarms.map((what) => paint("red", `${what}. See: quorate doctor`));
 }

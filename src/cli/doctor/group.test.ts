@@ -46,6 +46,10 @@ test("a voter whose program is too old for the group's rules counts as missing",
   const old = running("c", { status: { last: 9, committed: 9, applied: 9 } });
   const findings = groupFindings("main", [old, running("a", upgraded), running("b", upgraded)]);
   expect(issuesIn(findings)).toEqual(["warning: 2 of 3 voters here, 2 needed; missing: c"]);
+  const withOldWire = running("c", { status: upgraded.status });
+  expect(
+    issuesIn(groupFindings("main", [withOldWire, running("a", upgraded), running("b", upgraded)])),
+  ).toEqual([]);
 });
 
 test("an agent counts as removed only by its own word, or while there is a leader", () => {

@@ -98,9 +98,10 @@ export function isAboutQuorum({ what }: Finding): boolean {
   return / here, \d+ needed/.test(what);
 }
 
-/** The group has taken newer rules, which that agent's program can't store. */
-export function isTooOld({ report }: AgentView, { rules }: GroupStatus): boolean {
-  return rules?.kinds !== undefined && report !== undefined && (report.wireVersionMax ?? 1) < rulesAddedIn;
+/** The group has taken newer rules, which that agent can't get. One with `--wire-version-max` may have them already. */
+export function isTooOld({ report, groups }: AgentView, { group, rules }: GroupStatus): boolean {
+  const lacksRules = rules?.kinds !== undefined && groups.get(group)?.rules?.kinds === undefined;
+  return lacksRules && report !== undefined && (report.wireVersionMax ?? 1) < rulesAddedIn;
 }
 
 /** With pbft, a signature counts only among those with the same members. */

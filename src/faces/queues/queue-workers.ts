@@ -73,7 +73,7 @@ export function checkWork<V extends Json>(
   return { run, ...checkWorkOptions(options) };
 }
 
-/** `hasRun`: `run` has returned, and only the acknowledgement failed. */
+/** `hasRun`: `run` has returned, but the task was lost meanwhile, or its acknowledgement failed. */
 type ErrorListener = (error: unknown, task: Task, hasRun: boolean) => void;
 
 function checkListener(onError: unknown): ErrorListener {
@@ -89,7 +89,7 @@ function warnOnce(): ErrorListener {
     if (hasWarned) return;
     hasWarned = true;
     const what = hasRun
-      ? `Task ${task.id} has run, but is not confirmed as done: ${thrownMessage(error)}. A worker may do it again.`
+      ? `Task ${task.id} has run, but is not confirmed as done: ${thrownMessage(error)}. A worker may do it again if it has attempts left.`
       : `Task ${task.id} failed at attempt ${task.attempt}: ${thrownMessage(error)}. It is tried again if it has attempts left.`;
     process.emitWarning(`${what} Give work() an onError to hear of others.`, "QuorateWarning");
   };
