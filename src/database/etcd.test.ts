@@ -18,6 +18,15 @@ test("a list of hosts may have blanks on both sides of a comma", async () => {
   await engine.close();
 });
 
+test.each(["127.0.0.1:1", "[::1]:1"])(
+  "a path in an option may have @ and +, with the host %s",
+  async (host) => {
+    await expect(openEngine(`etcds://${host}?cacert=/none/c++/app@corp.pem`)).rejects.toThrow(
+      "/none/c++/app@corp.pem",
+    );
+  },
+);
+
 test("a login soon leaves a silent member, and waits long only for the last one", async () => {
   const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new ProtobufMessage(Buffer.alloc(0)));
   call.mockRejectedValueOnce(timedOut);

@@ -88,8 +88,10 @@ function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
     /^([\w+]+):\/\/(?:([^/?]*)@)?([^/?]*)([^?]*?)\/?(\?.*)?$/s.exec(bare) ?? [];
   const scheme = given.toLowerCase();
   const user = escaped(login);
+  // As in libpq, a `+` is no space: passwords and paths have them. But in `options`, other programs write it for one.
+  const withPlus = search.replaceAll(/[?&](?!options=)[^&]*/gi, (pair) => pair.replaceAll("+", "%2B"));
   const query = new URLSearchParams(
-    [...new URLSearchParams(search)].map(([key, value]): [string, string] => [
+    [...new URLSearchParams(withPlus)].map(([key, value]): [string, string] => [
       /^folder$/i.test(key) ? "folder" : key,
       value,
     ]),
@@ -100,7 +102,7 @@ function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
     decoded(user) === undefined ||
     /[@&#=]/.test(hosts + path) ||
     [...query].some(([key, value]) => (key + value).includes("@") && !mayHoldAt.test(key)) ||
-    (search.includes("@") && user === "" && /:\D/.test(hosts))
+    (search.includes("@") && user === "" && /:\D/.test(hosts.replaceAll(/\[.*?\]/g, "")))
   )
     throw badOption(
       "The database's URL can't be read.",
