@@ -30,8 +30,10 @@ function changedNumberIn(json: string): string | undefined {
 
 function changes(number: string): boolean {
   const value = Number(number);
-  // Some programs print all 17 digits: 0.10000000000000001 is the number 0.1.
-  return ![String(value), value.toPrecision(17)].map(digitsOf).includes(digitsOf(number));
+  // Some programs print all 17 digits: 0.10000000000000001 is the number 0.1. But a whole number may be an id, and
+  // must come back with the same digits.
+  const spellings = /[.e]/i.test(number) ? [String(value), value.toPrecision(17)] : [String(value)];
+  return !spellings.map(digitsOf).includes(digitsOf(number));
 }
 
 /** The significant digits: no sign, point, exponent, or leading and trailing zeros. */

@@ -64,6 +64,10 @@ describe("a file of decisions", () => {
     expect(error.message).toBe("Line 2 of d.jsonl is not JSON; nothing was proposed.");
   });
 
+  test("blank lines within an element count for the line of an error", async () => {
+    expect((await errorOf('[\n{\n"a":1,\n\n\n"b": oops\n}\n]')).message).toMatch(/^Line 6 of /);
+  });
+
   test("two lines with the same id are refused, because they would be one decision", async () => {
     expect((await errorOf('{"id":"a"}\n{"id":"b"}\n{"id":"a"}')).message).toContain(
       'Line 3 of d.jsonl has the id "a" of line 1',
@@ -89,6 +93,8 @@ describe("a file of decisions", () => {
     expect([...file]).toMatchObject([{ value: [{ a: 1 }, { a: 2 }] }]);
     expect(file.note).toContain("one value, a list of 2");
     writeFileSync(path, "[1,2]\n[3,4]\n");
+    expect((await readDecisions(path)).note).toBeUndefined();
+    writeFileSync(path, '{"id":"a","value":[1,2]}');
     expect((await readDecisions(path)).note).toBeUndefined();
   });
 

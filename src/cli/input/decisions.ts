@@ -104,7 +104,7 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
   const others = noteCount > 1 ? ` and ${noteCount - 1} more` : "";
   const note = first
     ? `Line ${first.line}${others}: ${first.note}`
-    : length === 1
+    : length === 1 && withoutId === 1 && fromLine === 1
       ? aboutList(last!)
       : undefined;
   return { length, withoutId, note, [Symbol.iterator]: () => reportingChanges(read(), name) };

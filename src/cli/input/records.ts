@@ -1,6 +1,6 @@
 /**
  * Reads many values from a text: JSON lines, a JSON array over several lines, or a table (CSV) with a header. Keeps one line, one
- * array element or a few rows in memory at a time.
+ * array element or a few rows in memory at a time. Elements that share a line, as in `}, {`, are held together under one line number.
  */
 import { withoutStop } from "../../core/arguments.ts";
 import { QuorateError } from "../../core/errors.ts";
@@ -27,7 +27,11 @@ export function* recordsIn(given: Iterable<string>, options: RecordOptions): Fil
   let depth = 0;
   for (const text of lines) {
     line += 1;
-    if (text.trim() === "") continue;
+    if (text.trim() === "") {
+      // Errors count the lines of what is held.
+      if (held !== "") held += "\n";
+      continue;
+    }
     if (isArray === undefined && isInTable(text)) {
       // If it is no table either, say what is wrong with it as JSON.
       if (!(yield* rowsOf(text, lines, line, options))) parsed(text, line, options);

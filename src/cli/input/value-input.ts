@@ -52,7 +52,8 @@ export function withValue(
       const ways = Object.entries({ "a value": typed, "a file": file, stdin })
         .filter(([, given]) => given !== undefined)
         .map(([way]) => way);
-      if (ways.length > 1) throw usageFailure(`Both ${ways.join(" and ")} are given.`, "Give one of them.");
+      if (ways.length > 1)
+        throw usageFailure(`Both ${ways.slice(0, 2).join(" and ")} are given.`, "Give one of them.");
       if (ways.length === 0) {
         const hint = "Type it, or read it with --file or --stdin. Add --help for examples.";
         throw usageFailure("Missing required argument 'value'.", hint);

@@ -27,6 +27,8 @@ describe("values", () => {
   test("a number may have the 17 digits that some programs print", () => {
     expect(valueFromText('{"a":0.10000000000000001}')).toEqual({ value: { a: 0.1 } });
     expect(valueFromText("0.10000000000000001").value).toBe("0.10000000000000001");
+    // A double holds this id exactly, but prints it as 76561197960287940.
+    expect(() => valueFromText('{"id":76561197960287936}')).toThrow("too large or too precise");
   });
 
   test("a number that would lose precision is refused, also within JSON", () => {

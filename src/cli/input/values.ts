@@ -82,7 +82,7 @@ export function foundText(
   return `${shownText(key)} has version ${version}${value === undefined ? "" : `: ${shownText(value)}`}`;
 }
 
-// Control characters and Unicode line separators: they could move the cursor, change colours or end the line.
+// Control characters, line separators and bidirectional controls: they could move the cursor, change colours, or end or reorder the line.
 // oxlint-disable-next-line no-control-regex -- they are what is looked for
 const control = /[\u0000-\u001F\u007F-\u009F\u2028-\u202E\u2066-\u2069]/g;
 
