@@ -56,10 +56,17 @@ async function project(place: Workplace, ...flags: readonly string[]) {
     expect(await quorate(["setup", name, "--yes", ...flags], world, new AbortController().signal)).toBe(0);
   let calls = 0;
   /** `isOwnHost`: this process acts as the session's Claude Code. */
-  return (id: string, { cwd = place.folder, settings = ".claude/settings.json", isOwnHost = false } = {}) => {
+  return (
+    id: string,
+    { cwd = place.folder, settings = ".claude/settings.json", isOwnHost = false, data = "" } = {},
+  ) => {
     const { hooks } = JSON.parse(readFileSync(join(home.HOME, settings), "utf8")) as Settings;
     const send = async (name: string, more: object = {}): Promise<string> => {
-      const env = { PATH: process.env["PATH"], CLAUDE_PID: isOwnHost ? String(process.pid) : "1" };
+      const env = {
+        PATH: process.env["PATH"],
+        CLAUDE_PID: isOwnHost ? String(process.pid) : "1",
+        QUORATE_DATA: data,
+      };
       const hook = new Running(spawn("sh", ["-c", hooks[name]![0]!.hooks[0]!.command], { cwd, env }));
       hook.child.stdin?.end(JSON.stringify({ session_id: id, cwd, hook_event_name: name, ...more }));
       expect([await hook.exited, hook.stderr]).toEqual([0, ""]);
@@ -84,6 +91,14 @@ async function project(place: Workplace, ...flags: readonly string[]) {
     };
   };
 }
+
+test("if QUORATE_DATA names a missing folder, hooks ask no other cluster", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  await place.up("--agents", "1");
+  expect(await session("ann", { data: "missing" }).edit("a.ts")).toBe("");
+  expect(await session("bob").edit("a.ts")).not.toContain('"deny"');
+});
 
 test(
   "an edit holds its file until it is committed or undone, but git is not asked during the edit",

@@ -43,7 +43,7 @@ case $QUORATE_DATA in *://*)
   exit 0 ;;
 esac
 why=
-[ -n "$QUORATE_DATA" ] && ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"
+[ -n "$QUORATE_DATA" ] && { ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"; exit 0; }
 start=$(pwd -P)
 folder=$start
 while [ -n "$folder" ]; do
