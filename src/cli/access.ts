@@ -122,7 +122,7 @@ function withRole(command: Command): Command {
   return command
     .addOption(role.choices(["read", "write", "admin"]).makeOptionMandatory())
     .addOption(prefix)
-    .option("--everywhere", "lift the prefixes that the name had");
+    .addOption(new Option("--everywhere", "lift the prefixes that the name had").conflicts("prefix"));
 }
 
 /** Drops a name's prefixes only with `--everywhere` or the role admin: otherwise a lower role could expose more keys. */

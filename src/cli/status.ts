@@ -116,9 +116,11 @@ async function watch(
       // oxlint-disable-next-line no-await-in-loop -- one look after the other
       const views = await look(places);
       const rows = rowsOf(views, options.group);
-      // Ignore what changes all the time: lag, idleness and peers.
-      const steady = { lagMs: 0, hibernating: false, peers: [] };
-      const text = JSON.stringify(rows.map(({ status, ...row }) => ({ ...row, ...status, ...steady })));
+      // Ignore what changes all the time: lag, idleness, peers, and the durations in notes.
+      const steady = { lagMs: 0, hibernating: false, holdsLease: false, peers: [] };
+      const text = JSON.stringify(
+        rows.map(({ status, ...row }) => ({ ...row, ...status, ...steady, note: row.note !== "" })),
+      );
       if (region.isLive) {
         const hint = out.paint("dim", "Ctrl-C ends this view; the agents keep running.");
         region.draw([...agentsTable(rows, out.paint), ...alarmLines(options.group, views, out.paint), hint]);

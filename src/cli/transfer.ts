@@ -12,7 +12,10 @@ export function transferCommand(context: CommandContext): Command {
     "quorate transfer    # to the most up-to-date voter",
     "quorate transfer --group orders --to agent_2",
   ])
-    .option("--to <agent>", "the new leader, a running voter (default: the most up-to-date one)")
+    .option(
+      "--to <agent>",
+      "the new leader, a running voter (default: the most up-to-date one; with pbft, the next in turn)",
+    )
     .option("--group <name>", "the group", groupDefault);
   return useGroup(context, command, async (group, { to }: { readonly to?: string }) => {
     if (to !== undefined) await requireTurn(group, to);

@@ -77,7 +77,7 @@ export function transferLeadership(
 function notReadyError(to: AgentId | undefined, agents: readonly string[], begun: boolean): QuorateError {
   return new QuorateError("NOT_READY", whyNotReady(to, agents), {
     outcome: begun ? "unknown" : "notDone",
-    hint: "The new leader must be a voter that runs, that the leader can reach, and that can catch up from its log. Enough voters must run to elect it.",
+    hint: "The new leader must be a voter that runs, that the leader can reach, and that can catch up from its log. Enough voters must run to elect it. With pbft, only the next member in turn can take over.",
   });
 }
 

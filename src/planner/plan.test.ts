@@ -34,6 +34,12 @@ describe("a plan", () => {
     expect(short(plan({ ...load, ...stakes }))).toBe(expected);
   });
 
+  it("gives no advice about a log's members for gossip", () => {
+    const gossip = plan({ disagreement: 0, delayPerSecond: 1, failures: 0, agents: 100 });
+    expect(gossip).toMatchObject({ mechanism: "gossip" });
+    expect(gossip.changes.join()).not.toContain("outlive");
+  });
+
   it.each(["crash", "lies"] as const)("says how many members outlive a machine: %s", (faults) => {
     const members = numberIn(plan({ ...load, faults, failures: 0 }).changes, /outlive a machine: (\d+)/);
     expect(plan({ ...load, faults, failures: 1 })).toMatchObject({ members });

@@ -164,6 +164,7 @@ function logChanges(
   all: readonly Candidate[],
   { faults, failures }: CheckedStakes,
 ): string[] {
+  if (failures === 0 && chosen.mechanism === "gossip") return [];
   if (failures === 0) return [`If it has to outlive a machine: ${faults === "lies" ? 4 : 3} members.`];
   const other = faults === "lies" ? all[0]! : all.at(-1)!;
   const answer = other.obstacles.find(({ kind }) => kind !== "lies")?.why;

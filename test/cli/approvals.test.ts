@@ -84,6 +84,13 @@ test("a bot with a shell can't pay without approval", { timeout: 100_000 }, asyn
   });
   expect(paid()).toBe("42\n");
 
+  await bot("once", "cleanup", "--", "false");
+  const { gates } = (await place.json(["gates"])) as unknown as { gates: { name: string; token: number }[] };
+  const { token } = gates.find(({ name }) => name === "cleanup")!;
+  expect((await admin("gates", "resolve", "cleanup", String(token), "--ran")).stdout).toContain(
+    "says admin.",
+  );
+
   expect((await admin("gates", "rule", "release:*", "--of", "ann")).stdout).toBe(
     "release:* needs 1 of ann\n",
   );

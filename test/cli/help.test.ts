@@ -219,6 +219,13 @@ describe("a wrong command line", () => {
       "<queue> -- <command...>",
     ],
     ["a time without its unit", ["lock", "deploy", "--wait", "3", "--", "ls"], "with its unit", "--help"],
+    ["keys without a name", ["keys", "--host", "a.example"], "No name is given", "Name the agents"],
+    [
+      "a prefix and none",
+      ["access", "grant", "ann", "--role=read", "--prefix", "a/", "--everywhere"],
+      "cannot be used with",
+      "--help",
+    ],
     ["a value missing", ["put", "k"], "Missing required argument 'value'.", "--help"],
     ["an excess argument", ["get", "k", "v"], "Too many arguments", "--help"],
     ["too many agents", ["up", "--agents", "9"], "from 1 to 7", "--help"],

@@ -264,7 +264,10 @@ function readSettings(options: MemberlistOptions) {
   }
   const at = parseAddress(listen);
   const advertised = advertise === undefined ? undefined : parseAddress(advertise);
-  if (advertised === undefined ? isEverywhere(at) : ipBytes(advertised.host) === undefined) {
+  if (
+    isEverywhere(advertised ?? at) ||
+    (advertised !== undefined && ipBytes(advertised.host) === undefined)
+  ) {
     throw badOption(
       "Peers can't reach this agent at that address.",
       "Give an IP address and port that they can reach as `advertise`.",

@@ -266,6 +266,7 @@ describe("an agent does not start", () => {
     ["with a key of the wrong length", { keys: [new Uint8Array(5)] }],
     ["with a label that takes too much of each datagram", { label: "x".repeat(65) }],
     ["on every interface without `advertise`", { listen: "0.0.0.0:0" }],
+    ["with every interface in `advertise`", { advertise: "0.0.0.0:7946" }],
     ["with an unknown profile", { profile: "WAN" as "wan" }],
     ["with a zone in `advertise`", { advertise: "[::1%lo]:7946" }],
     ["without `listen`", { listen: undefined as never }],

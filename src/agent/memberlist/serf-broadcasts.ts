@@ -202,8 +202,8 @@ export class SerfBroadcasts {
 
   #hearIntent({ kind, time, member }: Intent, bytes: Uint8Array): Note | undefined {
     this.#clock.witness(time);
-    const isOverdue = time <= (this.#intents.get(member)?.time ?? 0);
-    if (isOverdue) return undefined;
+    const isOutdated = time <= (this.#intents.get(member)?.time ?? 0);
+    if (isOutdated) return undefined;
     // An operator may have declared this agent gone: refute that.
     if (member === this.#self)
       return kind === "leave" && !this.#isLeaving ? this.announce("join") : undefined;

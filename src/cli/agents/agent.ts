@@ -5,7 +5,7 @@ import { agentId, groupDefault } from "../../core/ids.ts";
 import { serveHttp } from "../../http/entry.ts";
 import { limits } from "../../core/limits.ts";
 import { wireVersionMax, wireVersionMin } from "../../core/wire-version.ts";
-import type { GroupOptions, GroupTimings } from "../../driver/group-options.ts";
+import { checkTimings, type GroupOptions, type GroupTimings } from "../../driver/group-options.ts";
 import { gossipProfiles, type GossipProfile } from "../../gossip/index.ts";
 import { isEverywhere, parseAddress } from "../../platform/address.ts";
 import { checkPlaces, type PlaceOptions } from "../../agent/agent-places.ts";
@@ -202,6 +202,7 @@ export function checkedAgent(options: AgentOptions): ReturnType<typeof readAgent
     );
   }
   for (const lost of options.lost ?? []) agentId(lost);
+  if (options.electionTimeout !== undefined) checkTimings(timingsFor(options.electionTimeout));
   // As if it had keys: they may be put there later, and the start checks again.
   checkPlaces(agentId(id), placesOf(options, id, file.agents), {});
   return { id, file };

@@ -116,7 +116,7 @@ async function initCluster(
   if (from !== undefined) refuseWithPbft("restore", options.mechanism);
   checkAgents(agents);
   requireVacant(data);
-  // Before any keys are made: only the run that makes the authority says to keep it safe.
+  // Check before we make keys. If we failed later, a second run would not print the advice to keep the new authority safe.
   checkQuorums(options.mechanism ?? "raft", agents.length, options);
   const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
   const isBeyond = agents.some(({ address }) => !isLoopback(parseAddress(address).host));
@@ -283,7 +283,10 @@ function checkAgents(agents: readonly AgentAddress[]): void {
   const ids = agents.map(({ id }) => id);
   const twice = ids.find((id, at) => ids.indexOf(id) !== at);
   if (twice !== undefined)
-    throw usageFailure(`The agent ${twice} is named twice.`, "Name each agent once, itself with --id.");
+    throw usageFailure(
+      `The agent ${twice} is named twice.`,
+      "Name each agent once. --peer is only for the others.",
+    );
   const addresses = agents.map(({ address }) => address);
   const shared = addresses.find((address, at) => addresses.indexOf(address) !== at);
   if (shared !== undefined)

@@ -71,6 +71,7 @@ test.skipIf(process.platform === "win32")(
 test.skipIf(process.platform === "win32").each([
   ["--join nope", "is not host:port"],
   ["--advertise 0.0.0.0:7400", "every interface"],
+  ["--election-timeout 5ms", "[5, 10]"],
   ["--lost a/b", "not a name"],
   ["--keys=", "name is empty"],
 ])("there is no unit for %s, with which the agent would be restarted for ever", async (options, why) => {

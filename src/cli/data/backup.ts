@@ -110,7 +110,8 @@ async function newestFirst(places: readonly AgentPlace[], group: string): Promis
 
 function intervalMs(text: string): number {
   const value = timeFrom(text);
-  if (!(value >= 1000)) throw new InvalidArgumentError("Write a time with its unit, like 1d, 6h or 30min.");
+  if (!(value >= 1000))
+    throw new InvalidArgumentError("Write a time of at least 1s with its unit, like 1d, 6h or 30min.");
   return value;
 }
 

@@ -27,7 +27,7 @@ import { placeOf } from "../places.ts";
 import { remotePlace } from "../../client/diagnosis/agent-place.ts";
 import { byteSize, count, counted } from "../../platform/numbers.ts";
 import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
-import { dialAddress } from "../../platform/address.ts";
+import { dialAddress, isLoopback } from "../../platform/address.ts";
 import { processAt, type SeenProcess } from "../../files/port-holder.ts";
 import {
   queryAgent,
@@ -316,8 +316,8 @@ async function accepts(host: string, port: number, timeoutMs: number): Promise<b
       socket.destroy();
       resolve(does);
     };
-    // A timeout means that the listen backlog is full: the process exists but is suspended.
-    const timer = setTimeout(() => settle(true), timeoutMs);
+    // On loopback, a timeout means a full listen backlog: the process is suspended. Elsewhere a firewall may drop our packets.
+    const timer = setTimeout(() => settle(isLoopback(host)), timeoutMs);
     socket.once("connect", () => settle(true));
     socket.once("error", () => settle(false));
   });

@@ -49,7 +49,7 @@ export function ruleCommand(context: CommandContext): Command {
     .addOption(new Option("--remove", "remove the rule").conflicts(["of", "needs", "policy"]))
     .addHelpText(
       "after",
-      "\nThe first rule takes the role admin from clients without a token or certificate, signs all browsers out,\nand prints a token for you.",
+      "\nThe first rule takes the role admin from clients without a token or certificate, signs all browsers out,\nand prints a token for you if you have no proven name.",
     );
   return useGroup(context, command, async (group, gates: string | undefined, options: RuleOptions) => {
     const { log, call } = group;

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import { missingAt } from "../../state/gate-rows.ts";
 import type { Approvals, GateState } from "../../state/index.ts";
-import { openLog, type OpenLog, useGroup, useGroupAsPerson } from "../connection.ts";
+import { openLog, type OpenLog, rightsIn, useGroup, useGroupAsPerson } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
 import {
@@ -201,10 +201,12 @@ function resolveCommand(context: CommandContext): Command {
     .option("--ran [receipt]", "it has run; the receipt, JSON or text, is what later callers get")
     .option("--not-run", "nothing was done, or it was undone");
   const resolve = async (name: string, token: number, options: ResolveOptions) => {
-    const { ran, notRun = false, as } = options;
+    const { ran, notRun = false } = options;
     if ((ran !== undefined) === notRun)
       throw usageFailure("Say whether it has run.", "Give --ran or --not-run.");
     await using group = await openLog(options, context);
+    // The group stores a proven name, whatever the client calls itself.
+    const as = (await rightsIn(group)).name ?? options.as;
     const receipt = typeof ran === "string" ? context.valueFrom(ran) : { output: "" };
     const outcome = notRun ? "notRun" : { ran: receipt };
     if (!(await group.log.state.gates.resolve(name, token, outcome, group.call))) {

@@ -36,7 +36,7 @@ export function keysCommand(context: CommandContext): Command {
         "a host name or IP address under which HTTPS clients reach these agents; may be repeated",
       )
         .argParser((text, before: readonly string[]) => [...before, hostFrom(text)])
-        .default([], "localhost and the agent's name"),
+        .default([], "those of a replaced key; always localhost and the agent's name"),
     )
     .option(
       "--days <time>",
@@ -51,7 +51,13 @@ export function keysCommand(context: CommandContext): Command {
   return context.act(command, async (names: readonly string[], options: KeysOptions) => {
     const { in: folder } = options;
     if (names.length === 0) {
-      if (options.client === true || options.force === true || options.trust !== undefined) {
+      // `--days` alone lists the keys, as it did in the first release.
+      if (
+        options.client === true ||
+        options.force === true ||
+        options.trust !== undefined ||
+        options.host.length > 0
+      ) {
         throw usageFailure("No name is given.", "Name the agents or clients: quorate keys --client ann");
       }
       const files = keysIn(folder);

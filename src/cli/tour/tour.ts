@@ -110,6 +110,7 @@ function byzantineCommand(context: CommandContext): Command {
     } catch (error) {
       // Keep the agents' data and logs, if there are any, for a bug report.
       hasFailed = !context.interrupts.aborted && existsSync(cluster.folder);
+      if (hasFailed) context.remark(`The data stays in ${cluster.folder}.`);
       throw error;
     } finally {
       if (temporary !== undefined && !hasFailed) rmSync(temporary, { recursive: true });

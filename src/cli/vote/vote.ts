@@ -66,7 +66,12 @@ function listCommand(context: CommandContext): Command {
         motion.missing.map(shownText).join(", "),
       ]);
       const lines = tableLines(["vote", "question", "outcome", "missing"], rows, context.printers.out.paint);
-      context.result({ votes: motions }, motions.length === 0 ? ["There are no votes."] : lines);
+      context.result(
+        { votes: motions },
+        motions.length === 0
+          ? [mine === true ? "No vote waits for your ballot." : "There are no votes."]
+          : lines,
+      );
     },
   );
 }
