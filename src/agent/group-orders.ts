@@ -10,8 +10,8 @@ export interface OrderOptions {
   /** Where agents listen, this one included, as far as it knows. */
   readonly addresses?: (() => ReadonlyMap<AgentId, Address>) | undefined;
   /**
-   * Asks agents for their public keys, and omits those that show none or do not answer. Never rejects. Absent if agents have no
-   * keys.
+   * Asks agents for their public keys, and omits those that show none or do not answer. Never rejects. Absent for the groups of
+   * `createConsensus`.
    */
   readonly askForKeys?:
     | ((agents: ReadonlyMap<AgentId, Address>) => Promise<ReadonlyMap<AgentId, Uint8Array>>)

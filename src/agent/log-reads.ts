@@ -36,11 +36,11 @@ export class LogReads {
 
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
     const first = Math.max(from, 1);
-    return this.#polls.add((isOver) => {
+    return this.#polls.add((isSliceUsedUp) => {
       const { appliedIndex, access, problem } = this.#group;
       const readable = problem === undefined ? this.#hosted() : undefined;
       const isDue = first <= appliedIndex && readable !== undefined;
-      if (isDue && isOver()) return false;
+      if (isDue && isSliceUsedUp()) return false;
       const earliest = access?.readableFrom ?? 1;
       const found =
         earliest > first
@@ -57,9 +57,9 @@ export class LogReads {
   }
 
   certificate(index: number, done: (answer: CertificateAnswer) => void): Cancel {
-    return this.#polls.add((isOver) => {
+    return this.#polls.add((isSliceUsedUp) => {
       const { appliedIndex, access, proofs } = this.#group;
-      if (index <= appliedIndex && isOver()) return false;
+      if (index <= appliedIndex && isSliceUsedUp()) return false;
       const earliest = access?.readableFrom ?? 0;
       const held = proofs && this.#hosted()?.recordAt(logIndex(Math.max(index, 1)));
       if (proofs === undefined) done({ kind: "unsigned" });

@@ -21,7 +21,7 @@ import { type MakeGroup, WarmGroup } from "./warm-group.ts";
 
 /** We apply for this long at a time: the process also passes connections on, and may have to renew a lease. */
 const sliceMs = 5;
-/** A try that fails may take seconds. */
+/** The pause before we rebuild a group's state after a failure. Long, because each attempt may take seconds. */
 const retryMs = 60_000;
 
 export interface StandbyOptions {

@@ -25,7 +25,7 @@ export { connect, type Host } from "./connect.ts";
 /** An agent that runs in this process. */
 export interface RunningAgent extends Host {
   readonly id: string;
-  /** The address that it listens on, with the actual port. */
+  /** Where others reach it: `advertise` if given, otherwise the address that it listens on, with the actual port. */
   readonly address: string;
 }
 
@@ -126,7 +126,7 @@ export interface AgentStarter {
   init(options: AgentInit): { readonly cluster: string };
   /**
    * Starts the agent: opens its data folder, listens, and connects to its peers. Rejects with `DATA_*`,
-   * `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`.
+   * `ADDRESS_IN_USE`, `DENIED`, `BAD_NAME` or `BAD_OPTION`.
    */
   start(options: AgentOptions): Promise<RunningAgent>;
 }

@@ -222,7 +222,10 @@ interface Origin extends Pick<ClientOptions, "listedBy"> {
 
 type HostWanted = CheckedConnect & { readonly origin?: Origin };
 
-/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. */
+/**
+ * Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. With a database, it waits for a replica. For the
+ * command line.
+ */
 export async function connectNow(options: ConnectOptions, origin: Origin = {}): Promise<Host> {
   return openHost({ ...checkConnect(options), origin }, "fail");
 }

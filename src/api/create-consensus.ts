@@ -68,7 +68,7 @@ const checkOptions = checker("createConsensus", "{ state: { config: map() } }", 
  * handle: to begin empty, await that handle's `close()` before you call this again.
  *
  * Throws `UNKNOWN_MECHANISM`, `BAD_NAME`, `BAD_OPTION`, and `GROUP_MISMATCH` if one of the members already belongs to a
- * different group, or if the group runs with other options.
+ * different group, or if the group runs with other options. Throws `DATA_MISSING` if `dataDir` has the folders of only some members.
  */
 export function createConsensus<M extends Mechanism, S extends KindsOf<S> = NoState>(
   mechanism: M,

@@ -100,8 +100,8 @@ export interface AgentOptions extends GroupTuning {
   /** Receives log messages. Default: none are written. Errors that the logger throws are ignored. */
   readonly logger?: Logger | undefined;
   /**
-   * Called when the agent has stopped for good, because its disk failed or an invariant was broken. End the process
-   * then.
+   * Called when the agent has stopped for good, because its disk failed, its data folder was removed or taken over, or an
+   * invariant was broken. End the process then.
    */
   readonly onFatal?: ((error: Error) => void) | undefined;
 }

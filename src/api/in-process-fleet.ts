@@ -148,7 +148,7 @@ class InProcessFleet {
     const isLast = [...this.#members.values()].every(({ handle }) => handle === undefined);
     if (isLast) {
       this.#isGone = true;
-      // Otherwise free the names at once: the caller may not await this.
+      // Await only if an agent is leaving, so that the names are free at once even if the caller does not await `close`.
       if (this.#leaving.size > 0) await Promise.all(this.#leaving);
       this.#stop();
       return;

@@ -100,7 +100,7 @@ const groupsOf: GroupsOf<InProcessGroup> = new WeakMap();
 /** Members of groups that are gone, while they still hold their ports and folders. The next member of that name waits for them. */
 const stoppingOf: GroupsOf<Promise<void>> = new WeakMap();
 
-/** Returns the group of these members, or starts it. Throws `GROUP_MISMATCH` and `BAD_OPTION`. */
+/** Returns the group of these members, or starts it. Throws `GROUP_MISMATCH`, `BAD_OPTION` and `DATA_MISSING`. */
 export function inProcessGroup(options: InProcessOptions): InProcessGroup {
   return findOrMake(groupsOf, options, (onGone) => new InProcessGroup(options, onGone));
 }

@@ -56,7 +56,10 @@ export interface ChildOptions {
   readonly input?: string;
   /** Where its output goes; by default standard output. */
   readonly output?: Output;
-  /** Instead of `output`: we read what the program prints, and give it to both. `to` may still be writing when we return. */
+  /**
+   * Instead of `output`: we read what the program prints, write it to `to`, and pass it to `onChunk`. `to` may still be writing
+   * when we return.
+   */
   readonly relay?: { readonly to: Writable; readonly onChunk: (chunk: Buffer) => void };
 }
 

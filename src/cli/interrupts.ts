@@ -35,7 +35,10 @@ export function interruptSignal(onRepeat: () => void): AbortSignal {
   return controller.signal;
 }
 
-/** An exit waits for each thread that hangs at a disk or a slow reader. A signal does not, and a shell reports the same code. */
+/**
+ * For an exit code above 128, kills this process with that signal: a shell reports the same code. A normal exit would wait for
+ * threads that are blocked on a disk or a pipe.
+ */
 export function dieOfSignal(exitCode: number): void {
   if (exitCode > signalExitCode)
     process.removeAllListeners("SIGINT").kill(process.pid, exitCode - signalExitCode);

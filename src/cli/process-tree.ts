@@ -37,7 +37,10 @@ export class ProcessTree {
     this.#ownsOrphans = !isGroup && !processes().some(isLeftOver);
   }
 
-  /** Only the program's own group gets a signal that it can pass on. It may keep a worker in another group to end it in order. */
+  /**
+   * SIGKILL, SIGSTOP and SIGCONT go to all descendants. Other signals go only to the program's own group, so that it can end its
+   * workers in order.
+   */
   signal(how: NodeJS.Signals): void {
     if (how === "SIGTERM" || how === "SIGHUP") this.#ending = how;
     if (how === "SIGINT") this.#ending ??= how;

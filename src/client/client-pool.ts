@@ -215,7 +215,7 @@ export class ClientPool {
     for (const { id, address } of report.agents) {
       if (isReachable(address, this.#options.credentials)) addresses.set(id, address);
     }
-    // The cluster that has reported last goes last; the first is evicted.
+    // Move this cluster to the end of the map, so that we evict the one that has been silent for longest.
     const key = clusterIdText(cluster);
     this.#learnt.delete(key);
     this.#learnt.set(key, addresses);

@@ -29,7 +29,7 @@ export interface RemoteBackupOptions {
   readonly name?: string;
   readonly group: string;
   readonly at: ReadAt;
-  /** Time limit for an agent to take the snapshot. */
+  /** Time limit until some agent has taken the snapshot, for all agents and retries together. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
@@ -59,7 +59,7 @@ export class RemoteBackup {
 
   /**
    * Asks the agents in turn for a snapshot. Rejects with `CANNOT_CONNECT`, `NO_QUORUM`, `GROUP_MISMATCH`, `PROTOCOL`,
-   * `OVERLOADED`, `DISK_FULL`, `DATA_CORRUPT`, `TIMEOUT` or `ABORTED`, or with `DATA_MISSING` if nothing is decided yet.
+   * `DENIED`, `OVERLOADED`, `DISK_FULL`, `DATA_CORRUPT`, `TIMEOUT` or `ABORTED`, or with `DATA_MISSING` if nothing is decided yet.
    */
   static async open(options: RemoteBackupOptions): Promise<RemoteBackup> {
     const ends = endsWithin(options.signal, options.timeoutMs);

@@ -1,7 +1,7 @@
 /**
  * The contract between a consensus mechanism and the rest of the program. A mechanism is a *core*: a synchronous state
  * machine without clock, socket, disk or randomness of its own. Inputs are method calls; effects come out as plain data in
- * an {@link Outbox}. Only the driver calls a core and carries out its effects.
+ * an {@link Outbox}. Only the driver (for gossip, `GossipHost`) calls a core and carries out its effects.
  */
 import type { Run } from "./entry.ts";
 import type { Address, AgentId, LogIndex, Micros, RecordNumber, Sequence, Term, Ticket } from "./ids.ts";
@@ -237,7 +237,8 @@ export interface LogCore<P extends Protocol> extends JournaledCore<P> {
   changeMembers(change: MemberChange, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
   /**
    * Leader only. Appends an entry of kind `rules` with that payload (`core/rules.ts`). In Byzantine groups, members accept
-   * it only with the signatures of all of them (`signRules`). Without this method, the group keeps its first rules.
+   * it only with the signatures of all of them (`signRules`), except up to f that all others report as lost. Without this method,
+   * the group keeps its first rules.
    */
   changeRules?(payload: Uint8Array, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
   /** Signs the rules that this member can follow. Absent where members trust each other. */

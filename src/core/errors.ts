@@ -29,7 +29,7 @@ export const errorCodes = {
   DATA_MISSING: "There is no data folder there.",
   DATA_EXISTS: "There is a data folder there already.",
   DATA_FOREIGN: "The data folder belongs to another agent or cluster.",
-  DATA_CORRUPT: "The journal is damaged in the middle, not merely torn at its end.",
+  DATA_CORRUPT: "The journal or another file is damaged, beyond what a crash can cut off.",
   DATA_VERSION: "The data folder was written by a version that this one does not read.",
   ADDRESS_IN_USE: "Another process listens on that address.",
   CANNOT_CONNECT: "No agent answers there.",

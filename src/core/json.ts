@@ -132,7 +132,7 @@ export function checkedJson(value: unknown): Json {
 const quote = 0x22;
 const controlCharacter = /[^ -\uffff]/;
 
-/** Most strings don't. One pattern for all four cases takes twice as long. */
+/** Most strings need no escapes. Four separate checks take half as long as one regular expression. */
 function needsEscapes(text: string): boolean {
   return text.includes('"') || text.includes("\\") || controlCharacter.test(text) || !isWellFormed(text);
 }

@@ -35,7 +35,7 @@ export class Lane<T> {
     this.#count = 0;
   }
 
-  /** A copy, for tests and traces. */
+  /** A copy, which stays valid after `clear`. */
   toArray(): T[] {
     return this.#slots.slice(0, this.#count) as T[];
   }

@@ -64,7 +64,7 @@ const declared = {
   clockDifferenceMsMax: 10_000,
   /** How many times the view change timeout may double. */
   patienceDoublingsMax: 7,
-  /** Pause between a member's status messages while they change nothing. */
+  /** Longest pause between a member's status messages while they change nothing, and before it forwards a request again. */
   statusPauseMsMax: 5000,
   /** wire: Decided batches with their proofs in one message to a member that lags. */
   decisionsPerMessageMax: 64,
@@ -350,7 +350,7 @@ const declared = {
   fleetMembersMax: 100_000,
   /** Forgotten members that are remembered as dead. One more: a late update may bring back the oldest. */
   buriedMembersMax: 10_000,
-  /** Updates that an agent still spreads. One more drops the one sent most often; comparing state finds it later. */
+  /** Updates that an agent still spreads; of those about members, two per member if that is more. One more drops the one sent most often; comparing state finds it later. */
   rumoursMax: 4096,
   /** Highest health score (Lifeguard): an unhealthy agent waits up to this many times longer for an answer. */
   healthScoreMax: 7,

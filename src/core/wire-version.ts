@@ -2,8 +2,8 @@
  * Versions of the wire protocol between agents and clients. A connection uses the highest that both sides support (`hello` and
  * `welcome`, docs/wire.md). This program also speaks the older versions, so a cluster can be upgraded one agent at a time.
  *
- * The additions of each version are listed beside its codec: `log/additions.ts` for messages, `net/frame.ts` for frames. We never
- * send a peer what its version does not have.
+ * The additions of each version are listed beside its codec: `log/additions.ts` and `driver/*-messages.ts` for messages,
+ * `net/frame.ts` for frames. We never send a peer what its version does not have.
  */
 import { badOption, shown } from "./arguments.ts";
 

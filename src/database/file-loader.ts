@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { writeAll } from "../files/durable-file.ts";
 import { snapshotOfFile } from "../journal/snapshot-format.ts";
+import { grouped } from "../platform/grouped.ts";
 import { type Engine, type Head, lastNumber, type Part, type PartKey } from "./engine.ts";
 import { filesPerGeneration, type LoadedFile, StoredFile, StoredFiles } from "./stored-files.ts";
 import type { Writer } from "./writer.ts";
@@ -127,7 +128,7 @@ export class FileLoader {
       // Begin with small pages, since known files may follow.
       const growth = performance.now() - askedAtMs < quickPageMs ? 4 : 1;
       count = Math.min(growth * Math.max(found.length, firstCount), pagePartsMax);
-      for (const parts of byFile(page)) {
+      for (const parts of grouped(page, ({ file }) => file).values()) {
         if (parts[0]!.part === 0 || parts[0]!.file !== current?.file.number) {
           current = this.#open(parts.shift()!, seen);
           const end = endOf(current, pass);
@@ -239,9 +240,4 @@ export function headToLoad(writer: Writer): Head {
 
 export function isOneWriter(one: Head | undefined, other: Head): boolean {
   return one?.writer === other.writer && one.generation === other.generation;
-}
-
-function byFile(page: readonly Part[]): Part[][] {
-  const starts = [...page.keys()].filter((at) => page[at]!.file !== page[at - 1]?.file);
-  return starts.map((start, at) => page.slice(start, starts[at + 1]));
 }

@@ -17,7 +17,7 @@ const leaseShare = 0.9;
 /** How long we keep retrying after the lease has expired. If nobody has taken over, that saves reloading the files. */
 const graceMs = 1500;
 const retryMs = 50;
-/** A head says where this many epochs began. */
+/** A head lists the first transaction numbers of this many recent epochs. */
 const epochsNamed = 4;
 /** For the key and the fields of a part. */
 const partOverheadBytes = 200;

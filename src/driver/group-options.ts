@@ -61,7 +61,8 @@ export interface GroupOptions extends GroupTuning, QuorumOptions {
   /** State machines by name. `""` is reserved for plain proposals. */
   readonly machines?: Readonly<Record<string, AnyStateMachine>>;
   /**
-   * Take a snapshot and compact the log after this many applied bytes, plus up to half as many, so that members do not all
+   * Take a snapshot and compact the log after this many applied bytes (Raft and Multi-Paxos: up to the size of the last
+   * snapshot, if that is more), plus up to half as many, so that members do not all
    * do it at once. Default 32 MiB. PBFT members take snapshots at the same index to compare them, so there the value must be
    * the same for all.
    */

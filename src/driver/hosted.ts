@@ -150,7 +150,7 @@ export interface HostOptions<P extends LogProtocol> {
 export interface HostedStatus extends LogStatus {
   readonly mechanism: string;
   readonly self: AgentId;
-  /** Milliseconds since this agent last heard from the leader; 0 at the leader. */
+  /** Milliseconds since this agent last heard from the leader; 0 at the leader, and while the group hibernates. */
   readonly lagMs: number;
   /** It is leader and currently answers reads by its lease. */
   readonly holdsLease: boolean;

@@ -27,7 +27,7 @@ interface RunningSearch {
   ledSince: Micros;
 }
 
-/** Also its lowest value. */
+/** How many searches may run at once at first. The limit never falls below this. */
 const runningMaxInitial = 8;
 /** A timer that fires more than this late means that the agent is overloaded. */
 const latenessMax = microsFromMs(15);

@@ -16,7 +16,7 @@ export type Order =
   /** To that voter, or to the best one. */
   | { readonly kind: "transfer"; readonly to: AgentId | undefined };
 
-/** Accepted: it has begun, and later leaders continue it. The status shows the outcome. */
+/** Accepted: it has begun, and the status shows the outcome. Later leaders continue a change of members, but not a transfer. */
 export type OrderResult = { readonly kind: "accepted" } | Refusal;
 
 /** The wire version that added membership changes and leadership transfers. */

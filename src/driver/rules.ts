@@ -147,7 +147,7 @@ export class GroupRules {
   }
 
   /**
-   * Returns the command to log, or a refusal. A refusal without agents means that the leader has not reported yet which
+   * Returns the command to log, or a refusal. A refusal without agents means that we wait for new rules, or for the leader to report which
    * members have that kind of state. A command for a kind that this agent lacks must have no effect anywhere, also
    * not when a program that has the kind replays it.
    */

@@ -114,8 +114,8 @@ export interface Log<S = NoState> extends Group<Status> {
    */
   changeMembers(members: MemberRoles, options?: MemberOptions): Promise<void>;
   /**
-   * Transfers leadership to voter `to`, or to the voter with the most complete log. Resolves to the new leader's id.
-   * The group needs no election timeout for this.
+   * Transfers leadership to voter `to`, or to the voter with the most complete log (with PBFT, the next in turn). Resolves to the
+   * new leader's id. The group needs no election timeout for this.
    *
    * Rejects with `NOT_READY` if no voter can take over, with `BUSY` during a membership change, and with `TIMEOUT` if
    * it did not happen in time.

@@ -36,7 +36,7 @@ export function isIgnored(name: string): boolean {
 
 /** Whether there is nothing at `path`, or an empty folder. */
 export function isVacant(path: string): boolean {
-  // We write to the resolved path. For the system, "" and "missing/.." don't exist.
+  // Check the resolved path, which we write to: "" and "missing/.." look absent, but resolve to existing folders.
   const place = resolve(path);
   return !isPresent(place) || (statSync(place).isDirectory() && namesIn(place).length === 0);
 }

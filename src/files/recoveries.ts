@@ -7,7 +7,7 @@ import { writeFileDurably } from "./durable-file.ts";
 /** A log of all forced recoveries, for later investigation. */
 export const recoveriesFile = "recoveries.jsonl";
 
-/** One line per forced recovery of this data, for the agent's log. */
+/** One line per forced recovery of this data, and per later completion of one, for the agent's log. */
 export function recoveriesOf(dataDir: string): readonly string[] {
   const path = join(dataDir, recoveriesFile);
   return existsSync(path)

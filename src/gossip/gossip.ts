@@ -514,7 +514,7 @@ export class Gossip implements Core<GossipProtocol> {
 
   #emitEvents({ monotonic, wall }: Now, out: Outbox<GossipProtocol>): void {
     if (this.#changes.length > 0 || monotonic >= this.#endAt || wall < this.values.lastEndMs * 1000)
-      pushAll(this.#keys, this.values.takeTurned(wall));
+      pushAll(this.#keys, this.values.takeEndedOrRevived(wall));
     if (this.#changes.length > 0) {
       const changes = this.#changes;
       this.#changes = [];

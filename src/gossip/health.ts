@@ -2,7 +2,7 @@ import { limits } from "../core/index.ts";
 
 /**
  * Lifeguard's local health multiplier. A slow agent processes answers late, and would suspect healthy members. So each
- * point extends the time that it waits for an answer by the original timeout. 0 is healthy.
+ * point delays a suspicion by one more probe interval. 0 is healthy.
  */
 export class LocalHealth {
   score: number = 0;

@@ -22,7 +22,7 @@ export interface Kind<State = unknown> {
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 /** With a `#`, a name can't clash with properties that every object has. */
-const isLife = (name: string): boolean => name.includes("#");
+const isWriterName = (name: string): boolean => name.includes("#");
 const isAmount = (value: unknown): boolean => typeof value === "number" && value >= 0;
 
 // ── the last write ──
@@ -86,7 +86,7 @@ export const counterKind: Kind<CounterSums> = {
   },
   isState: (value) =>
     isRecord(value) &&
-    Object.keys(value).every(isLife) &&
+    Object.keys(value).every(isWriterName) &&
     Object.values(value).every((tally) => isList(tally) && tally.length === 2 && tally.every(isAmount)),
   read: countOf,
 };
@@ -138,11 +138,13 @@ export const dotsKind: Kind<DotSet> = {
     if (!isRecord(value)) return false;
     const { dots, seen } = value;
     if (!isList(dots) || !isRecord(seen)) return false;
-    if (!Object.keys(seen).every(isLife) || !Object.values(seen).every(isCount)) return false;
+    if (!Object.keys(seen).every(isWriterName) || !Object.values(seen).every(isCount)) return false;
     return dots.every((dot) => {
       if (!isList(dot) || dot.length !== 3) return false;
       const [writer, act] = dot;
-      return typeof writer === "string" && isLife(writer) && isCount(act) && act <= Number(seen[writer]);
+      return (
+        typeof writer === "string" && isWriterName(writer) && isCount(act) && act <= Number(seen[writer])
+      );
     });
   },
   // Several agents may have inserted equal values.

@@ -44,7 +44,7 @@ describe("a program", () => {
     agents.change("a", "max/k", { kind: "raise", to: 100 });
     agents.exchangeAll();
     agents.change("b", "max/k", { kind: "raise", to: 50 });
-    expect(agents.of("b").ownWord(maximumKind, keyFor("max/k"))).toBe(50);
+    expect(agents.of("b").ownPart(maximumKind, keyFor("max/k"))).toBe(50);
   });
 
   test("adds and subtracts, concurrently with other agents", () => {

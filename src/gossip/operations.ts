@@ -72,11 +72,11 @@ export function saidAfter(values: Values, key: string, change: ValueChange, now:
     }
     case "raise": {
       // Not the joined value: versions and receipts cover only this agent's own writes.
-      const highest = values.ownWord(maximumKind, key);
+      const highest = values.ownPart(maximumKind, key);
       return highest === null || change.to > highest ? change.to : undefined;
     }
     case "add":
-      return change.amount === 0 ? undefined : counted(values.ownWord(counterKind, key), by, change.amount);
+      return change.amount === 0 ? undefined : counted(values.ownPart(counterKind, key), by, change.amount);
     case "insert":
     case "remove": {
       const text = canonicalJson(change.value);

@@ -1,4 +1,4 @@
-/** Intervals and timeouts. The profiles use the defaults of Go's memberlist, except that `local` sends rumours twice as often. */
+/** Intervals and timeouts. The profiles use the defaults of Go's memberlist, except that `local` repeats each rumour twice as many times. */
 import type { Micros } from "../core/index.ts";
 import { dayMs } from "../core/time-text.ts";
 

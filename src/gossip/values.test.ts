@@ -436,7 +436,7 @@ test("a key that was never written reads as its kind's zero", () => {
   const values = three().of("a");
   expect(values.read(counterKind, keyFor("count/n"))).toEqual({});
   expect(values.read(maximumKind, keyFor("max/m"))).toBeNull();
-  expect(values.ownWord(lastKind, keyFor("last/k"))).toEqual(lastKind.lattice.zero);
+  expect(values.ownPart(lastKind, keyFor("last/k"))).toEqual(lastKind.lattice.zero);
 });
 
 describe("a value that ends", () => {
@@ -449,11 +449,11 @@ describe("a value that ends", () => {
     agents.exchangeAll();
     agents.gone.set("a", "gone");
     const wall = agents.now.wall;
-    expect(agents.of("b").takeTurned(wall)).toEqual([keyFor("last/gpu0")]);
-    expect(agents.of("b").takeTurned(wall)).toEqual([]);
+    expect(agents.of("b").takeEndedOrRevived(wall)).toEqual([keyFor("last/gpu0")]);
+    expect(agents.of("b").takeEndedOrRevived(wall)).toEqual([]);
     expect([agents.read("b", "last/gpu0"), agents.read("b", "last/model")]).toEqual([undefined, "v42"]);
     agents.gone.delete("a");
-    expect(agents.of("b").takeTurned(wall)).toEqual([keyFor("last/gpu0")]);
+    expect(agents.of("b").takeEndedOrRevived(wall)).toEqual([keyFor("last/gpu0")]);
     expect(agents.read("b", "last/gpu0")).toBe(0.7);
   });
 
@@ -465,7 +465,7 @@ describe("a value that ends", () => {
     for (const ttlMs of [1000, 2000, 3000]) {
       expect(values.nextEndMs).toBe(startMs + ttlMs);
       agents.nowMs = ttlMs;
-      expect(values.takeTurned(agents.now.wall)).toEqual([keyFor(`last/${ttlMs}`)]);
+      expect(values.takeEndedOrRevived(agents.now.wall)).toEqual([keyFor(`last/${ttlMs}`)]);
     }
   });
 
@@ -475,7 +475,7 @@ describe("a value that ends", () => {
     agents.gone.set("a", "gone");
     agents.send("a", "b");
     agents.gone.delete("a");
-    expect(agents.of("b").takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
+    expect(agents.of("b").takeEndedOrRevived(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
   });
 
   test("G13: is reported at its time, if it has returned because a later writer was forgotten", () => {
@@ -485,12 +485,12 @@ describe("a value that ends", () => {
     agents.change("b", "last/gpu0", deleted);
     agents.send("b", "c");
     const values = agents.of("c");
-    expect(values.takeTurned(agents.now.wall)).toEqual([]);
+    expect(values.takeEndedOrRevived(agents.now.wall)).toEqual([]);
     values.forget(agentId("b"));
     expect(agents.read("c", "last/gpu0")).toBe(0.7);
     agents.nowMs = 1000;
     expect(values.nextEndMs).toBe(agents.now.wall / 1000);
-    expect(values.takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
+    expect(values.takeEndedOrRevived(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
   });
 
   test("G13: is not reported again when an earlier write arrives or is withdrawn", () => {
@@ -501,11 +501,11 @@ describe("a value that ends", () => {
     agents.change("b", "last/gpu0", { kind: "set", value: 0.7, ttlMs: 1000 });
     agents.send("b", "a");
     agents.nowMs += 2000;
-    expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
+    expect(agents.of("a").takeEndedOrRevived(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
     agents.send("c", "a");
-    expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([]);
+    expect(agents.of("a").takeEndedOrRevived(agents.now.wall)).toEqual([]);
     agents.pass(2 * hourMs);
-    expect(agents.of("a").takeTurned(agents.now.wall)).toEqual([]);
+    expect(agents.of("a").takeEndedOrRevived(agents.now.wall)).toEqual([]);
   });
 
   test("G13: does not come back when its writer restarts, until that writes it again", () => {
@@ -532,7 +532,7 @@ describe("a value that ends", () => {
     expect(agents.readAll("last/gpu0")).toEqual([0.7, 0.7, 0.7]);
     agents.pass(hourMs);
     expect(agents.readAll("last/gpu0")).toEqual([undefined, undefined, undefined]);
-    expect(agents.of("c").takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
+    expect(agents.of("c").takeEndedOrRevived(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
     expect(agents.of("c").nextEndMs).toBe(Number.POSITIVE_INFINITY);
     agents.pass(3 * forgetMs);
     expect(agents.readAll("last/gpu0")).toEqual([undefined, undefined, undefined]);

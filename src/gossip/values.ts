@@ -126,7 +126,7 @@ export class Values {
     return (this.#joined.get(key)?.state ?? kind.lattice.zero) as State;
   }
 
-  /** As {@link read}, with the kind that the key names. */
+  /** The joined state, of the kind that the key names. Unlike {@link read}, undefined if there is none. */
   stateOf(key: string): unknown {
     return this.#joined.get(key)?.state;
   }
@@ -142,7 +142,7 @@ export class Values {
   }
 
   /** Keys whose value has ended since the last call, or is back because its writer refuted being dead or the clock was set back. */
-  takeTurned(wall: Micros): readonly string[] {
+  takeEndedOrRevived(wall: Micros): readonly string[] {
     const turned: string[] = [];
     this.nextEndMs = Number.POSITIVE_INFINITY;
     this.lastEndMs = Number.NEGATIVE_INFINITY;
@@ -178,7 +178,7 @@ export class Values {
   }
 
   /** This agent's own part of the state. */
-  ownWord<State>(kind: Kind<State>, key: string): State {
+  ownPart<State>(kind: Kind<State>, key: string): State {
     const content = this.own?.get(key)?.content;
     return (this.#stateIn(kind, content) ?? kind.lattice.zero) as State;
   }

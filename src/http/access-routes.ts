@@ -41,7 +41,12 @@ const logged = v.object({
   role: v.optional(
     v.pipe(v.string(), v.description("For a grant: the role granted. `none` is a revocation.")),
   ),
-  applied: v.pipe(v.boolean(), v.description("False if the command was refused or was a duplicate.")),
+  applied: v.pipe(
+    v.boolean(),
+    v.description(
+      "False if the command was denied, rejected, a duplicate, or turned down like a failed comparison. After a restart, an agent may remember only the denials.",
+    ),
+  ),
 });
 
 /** A page of the log ends with the read that reaches this many commands. */

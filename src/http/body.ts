@@ -46,7 +46,7 @@ async function readPieces(request: IncomingMessage): Promise<Buffer> {
       };
       request.on("data", take).on("error", reject).on("end", resolve);
     });
-    // We are inside a poll. Leave it, so that the caller's wait for the next one shows whether the client has gone.
+    // Leave the event loop's poll phase. The caller's `nextPoll` then waits for a new one, which shows whether the client has gone.
     await afterPoll();
     return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
   } finally {

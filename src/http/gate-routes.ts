@@ -222,7 +222,7 @@ export const gateRoutes: readonly Route[] = [
       const { name, isDone } = await asHolder(request, "finish", { receipt: request.body.receipt ?? null });
       if (isDone) return { name, finished: true };
       const hint =
-        "Check the name and the claim. If they are right, it was resolved as not run, and another client may have run it.";
+        "Check the name and the claim. If they are right, the gate was withdrawn, forgotten or begun again, and another client may have run it.";
       throw new HttpError("CONFLICT", `The gate ${name} is not held under this claim.`, hint);
     },
   }),

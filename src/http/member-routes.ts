@@ -46,7 +46,12 @@ export const memberRoutes: readonly Route[] = [
     path: "/v1/transfer",
     does: "Transfers leadership to another voter, without waiting for an election timeout.",
     ignoresKey: true,
-    query: { to: optional(v.string(), "The new leader. Default: the voter with the most up-to-date log.") },
+    query: {
+      to: optional(
+        v.string(),
+        "The new leader. Default: the voter with the most up-to-date log; with pbft, the next in turn.",
+      ),
+    },
     answer: v.object({ leader: v.string() }),
     run: async (request) => ({
       leader: await request.group().log.transferLeadership(request.query.to, callOf(request)),

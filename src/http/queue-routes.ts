@@ -246,7 +246,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/queues/{name}/dead",
-    does: "Lists the dead tasks: those whose last attempt failed.",
+    does: "Lists the dead tasks: those whose last attempt failed, or that waited for a task that was removed.",
     query: reading,
     answer: v.object({ name: v.string(), tasks: v.array(deadTask) }),
     run: async (request) => {

@@ -40,7 +40,7 @@ export interface JournalReport {
   readonly groupsLost: number;
   /** `memory`: something can be read. `nothing`: there is no segment. `rubble`: there are segments, but without a valid block. */
   readonly left: "memory" | "nothing" | "rubble";
-  /** There is a journal, no needed segment has a corrupt block, and no group is damaged. */
+  /** There is a journal, no needed segment has a corrupt block, and no group is damaged or lost. */
   readonly sound: boolean;
 }
 

@@ -228,7 +228,7 @@ export class Journal {
     group.needed = neededFrom;
     group.index.dropBelow(neededFrom);
     // J30: only a directory makes this durable. One comes with the next segment, but an agent that restarts often never fills one.
-    if (this.#store.diskFull || this.#store.active.number === this.#firstSegment) this.#freeObsolete();
+    if (this.#store.diskFull || this.#store.active.number === this.#firstSegment) this.#askForDirectory();
     this.#writeNext();
   }
 
@@ -363,7 +363,7 @@ export class Journal {
     // Only now: a flush from within `onDurable` must not overtake the remaining reports.
     this.#syncing = false;
     if (withDirectory || this.#store.diskFull) this.#maintain();
-    if (this.#store.diskFull) this.#freeObsolete();
+    if (this.#store.diskFull) this.#askForDirectory();
     this.#writeNext();
     if (this.#copyWaits && this.#builders[0]!.isEmpty) this.#copyPiece();
     this.#closeIfIdle();
@@ -387,12 +387,12 @@ export class Journal {
       return;
     }
     this.#maintain();
-    this.#freeObsolete();
+    this.#askForDirectory();
     this.#writeNext();
   }
 
   /** Asks for an extra directory if that frees a segment. */
-  #freeObsolete(): void {
+  #askForDirectory(): void {
     if (!this.#store.hasObsolete) return;
     this.#directoryWanted = true;
     this.#flushWanted = true;

@@ -15,8 +15,8 @@ export interface RecoveredJournal extends OrderedBlocks {
 }
 
 /**
- * Throws `DATA_FOREIGN` or `DATA_VERSION` if a segment does not belong to this journal. `fromSegment`: leaves out the segments before it,
- * so groups may seem damaged.
+ * Throws `DATA_FOREIGN` for a segment of another journal, and `DATA_VERSION` for an unknown format. `fromSegment`: leaves out the
+ * segments before it, so groups may seem damaged.
  */
 export function recoverJournal(
   disk: Disk,

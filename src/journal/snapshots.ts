@@ -36,7 +36,7 @@ export class SnapshotStore {
   readonly #readers = new Set<SnapshotReader>();
   #state: "open" | "closing" | "failed" = "open";
 
-  /** Deletes unfinished snapshots from before the restart. Throws `DiskError`. */
+  /** Deletes snapshots that were being taken before the restart. Partly received ones stay. Throws `DiskError`. */
   constructor(options: SnapshotStoreOptions) {
     this.#o = options;
     this.#drafts = new Drafts(options, (error) => this.#fail(error));

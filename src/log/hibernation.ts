@@ -36,9 +36,9 @@ const silentBeatsMax = 20;
 const askBackOffBeatsMax = 256;
 const beatsToAnswerMax = 4;
 /**
- * Both in longest election timeouts: how often watching agents send each other a pulse, and how long one may be silent. Long
- * times are fine. A process that ends closes its links, so its peers know at once. And a request to a hibernating group wakes
- * it, so the usual timeouts apply again. Short ones would wake idle agents too often.
+ * Both are multiples of the longest election timeout: how often watching agents send each other a pulse, and how long one may be
+ * silent. Long times are fine. A process that ends closes its links, so its peers know at once. And a request to a hibernating
+ * group wakes it, so the usual timeouts apply again. Short ones would wake idle agents too often.
  */
 const timeoutsPerPulse = 4;
 const silentTimeoutsMax = 6;

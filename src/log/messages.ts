@@ -312,7 +312,10 @@ export interface BaseRecord {
   readonly members: Members;
   /** Absent at index 0. */
   readonly snapshot?: { readonly digest: Uint8Array; readonly byteLength: number };
-  /** Term and vote, so that no earlier hard state is needed. A group's first record has it only after a rejoin. */
+  /**
+   * Term and vote, so that no earlier hard state is needed. A group's first record has it only after a rejoin, or if the group
+   * replaces an earlier one.
+   */
   readonly hardState?: HardState;
 }
 

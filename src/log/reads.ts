@@ -4,7 +4,7 @@
  *
  * The leader numbers the rounds in its term, and an answer confirms only reads from before its round. (If the reader chose
  * that number, a leader that was paused could serve a stale read: etcd #20418.) Reads that arrive during a round share the
- * next one. A round asks no more voters than a quorum needs.
+ * next one. Between heartbeats, a round usually asks only a quorum.
  *
  * With a lease (`lease.ts`) the leader needs no round.
  */

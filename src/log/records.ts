@@ -99,12 +99,13 @@ function noteChanges(state: LogState, run: Run): void {
       const members = decodeMembers(entryPayload(bytes, offset));
       // The configuration before this one is unknown until recovery reaches the base.
       const isUnknown = state.baseRecord === 0 || state.base.index < state.log.start;
-      const isFree = isUnknown || mayHaveWrongFounders(state) || entryKind(bytes, offset) === "forcedMembers";
+      const skipsChecks =
+        isUnknown || mayHaveWrongFounders(state) || entryKind(bytes, offset) === "forcedMembers";
       assert(
-        isFree || mayFollow(state.members, members),
+        skipsChecks || mayFollow(state.members, members),
         "R24: majorities of neighbouring configurations share a voter",
       );
-      assert(isFree || keepsKeys(state.members, members), "R28: a member's key does not change");
+      assert(skipsChecks || keepsKeys(state.members, members), "R28: a member's key does not change");
       state.configurations.add(index, members);
     }
     offset += entryLength(bytes, offset);

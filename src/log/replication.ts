@@ -66,7 +66,8 @@ function probe(state: LogState, leading: LeaderState, peer: Progress): void {
     sendSnapshot(state, leading, peer);
     return;
   }
-  // A peer that has not matched yet must first compare an entry (R99). A new leader can't spare that round trip, and a snapshot has no entries.
+  // A peer that has not matched yet must first compare an entry (R99). We skip that for a new leader, which must commit quickly,
+  // and after a snapshot, which leaves no entry to compare.
   const mayCarry = peer.matched > 0 || peer.neededSnapshot || state.commitIndex < leading.firstIndex;
   const packed = mayCarry && peer.next <= state.log.last ? packFrom(state, leading, peer.next) : undefined;
   if (packed === undefined) {

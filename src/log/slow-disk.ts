@@ -5,7 +5,10 @@
 import { microsFromMs } from "../core/index.ts";
 import type { LeaderState, LogState } from "./state.ts";
 
-/** How much longer a leader waits for its disk if no other would do better. After that, clients should learn that it is stuck. Also the longest sync that an election allows for. */
+/**
+ * How much longer a leader waits for its disk if no other would do better. After that, clients should learn that it is stuck.
+ * Also the longest sync that an election allows for.
+ */
 const extraWait = microsFromMs(1500);
 
 /** Call this at each heartbeat. It times the commit of one sampled entry at a time, so writes need no bookkeeping. */

@@ -311,7 +311,10 @@ export class LogState extends MemberState<LogProtocol> {
   pledgeRecord = 0 as RecordNumber;
   /** Set while this member or any of its peers hibernates. Only a leader, or a follower with a known leader, has it. */
   hibernation: Hibernation | undefined;
-  /** Sent the last message before the first wake. It may be a hibernating leader, which does not repeat its probe. */
+  /**
+   * The sender of the last message that we dropped before the driver first called `wake`. It may be a hibernating leader, which
+   * does not repeat its probe.
+   */
   heardBeforeWake: AgentId | undefined;
   /** Members whose link is down, or that did not answer their leader for long, and that have not been heard from since. */
   readonly absent: Set<AgentId> = new Set();

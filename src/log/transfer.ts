@@ -53,7 +53,7 @@ function maySucceed(state: LogState, leading: LeaderState, peer: Progress): bool
   return isAvailable(state, leading, peer) && peer.mode !== "snapshot" && state.isVoter(peer.id);
 }
 
-/** If the group hibernated, the driver watched its peers. */
+/** Whether the peer answered recently. Silence during hibernation does not count: the driver reports absent peers then. */
 function isAvailable(state: LogState, leading: LeaderState, peer: Progress | undefined): boolean {
   if (peer?.hasAnswered !== true || state.absent.has(peer.id)) return false;
   return Math.max(peer.heardAt, leading.awakeSince) + state.electionTimeoutMin > state.now.monotonic;

@@ -11,7 +11,10 @@ export interface ToolContext {
   readonly runs: Map<string, number>;
   /** How long a call may wait: hosts cut calls off after a minute or less. */
   readonly waitMs: number;
-  /** Aborts if the host cancels the call, or it takes too long. The model then never sees the answer, so nothing may be taken. */
+  /**
+   * Aborts if the host cancels the call, or it takes too long. The model then never sees the answer, so the tool must not acquire
+   * anything for it.
+   */
   readonly cancelled: AbortSignal;
 }
 

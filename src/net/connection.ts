@@ -1,7 +1,7 @@
 /**
  * One socket and the frames on it. Data to send waits in a source (a peer's queues, a client's answers) and is handed over in gathered
- * writes. At most 256 KiB of it are unsent at any time, so an urgent frame never waits behind more than that. Every failure ends in one
- * call of `closed`, with the reason: nothing is thrown or emitted.
+ * writes. At most 256 KiB and one more frame are unsent at any time, so an urgent frame never waits behind more than that. Every
+ * failure ends in one call of `closed`, with the reason: nothing is thrown or emitted.
  *
  * Reading with `onread` would gain 1 to 4 %, but each chunk would need a copy.
  */

@@ -52,7 +52,7 @@ export interface GroupStatus {
   readonly electionPriority?: number;
   /** The snapshot that it would restart from, and its size; absent if it has none. */
   readonly base?: { readonly index: number; readonly bytes: number };
-  /** Milliseconds since it last heard from the leader; 0 at the leader. */
+  /** Milliseconds since it last heard from the leader; 0 at the leader, and while the group hibernates. */
   readonly lagMs: number;
   /** The digest of the state at `applied`, in hexadecimal digits. */
   readonly digest: string;

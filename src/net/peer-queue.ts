@@ -41,7 +41,7 @@ class FrameQueue {
 export class PeerQueue implements FrameSource {
   readonly #urgent = new FrameQueue(limits.urgentQueueBytesMax);
   readonly #stream: FrameQueue;
-  /** Frames dropped so far, for lack of room or of a connection. */
+  /** Frames dropped so far: for lack of room or of a connection, or because the peer's version does not know them. */
   dropped = 0;
 
   constructor(streamBytesMax: number = limits.linkQueueBytesMax) {

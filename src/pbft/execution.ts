@@ -36,7 +36,8 @@ export function execute(state: PbftState, decision: Decision): void {
     state.failedViews = Math.min(state.failedViews, isYoung ? youngViewDoublings : 0);
     state.forwardPause = state.forwardAfter;
   }
-  // Waiting requests can't come before the padding, so it restarts their timeout. That keeps its length: a large batch may need it.
+  // Waiting requests can't come before the padding, so it restarts their timeout. The timeout keeps its doublings: a large batch
+  // may need them.
   if (batch.view === state.view && sequence < state.requestsFrom) state.progressAt = state.now.monotonic;
   const own = batch.requests.filter(({ proposer }) => proposer === state.place);
   // Our later requests only wait their turn, and copies would delay them further (B26).

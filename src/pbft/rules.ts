@@ -1,6 +1,6 @@
 /**
  * Rule changes (`core/rules.ts`). A faulty member must not switch the group to rules that a correct member does not
- * support, because that one could not continue. So the entry contains every member's signature on the rules that it
+ * support, because that one could not continue. So each member that is not lost signs, in the entry, the rules that it
  * supports.
  *
  * ```

@@ -40,7 +40,8 @@ export class Votes {
       const isSame = equalBytes(before.digest, vote.digest);
       if (isSame && equalBytes(before.signature, vote.signature)) return undefined;
       // The first vote may be forged: it must not block the member's real one.
-      if (this.#isRight(place, before)) return !isSame && this.#isRight(place, vote) ? before : undefined;
+      if (this.#hasValidSignature(place, before))
+        return !isSame && this.#hasValidSignature(place, vote) ? before : undefined;
     }
     this.#byPlace[place] = vote;
     return undefined;
@@ -59,7 +60,7 @@ export class Votes {
       if (right.length >= needed) break;
       const vote = this.#byPlace[place]!;
       if (vote.isChecked) continue;
-      if (this.#isRight(place, vote)) right.push(place);
+      if (this.#hasValidSignature(place, vote)) right.push(place);
       else this.#byPlace[place] = undefined;
     }
     if (right.length < needed) return undefined;
@@ -81,7 +82,7 @@ export class Votes {
     return undefined;
   }
 
-  #isRight(place: ReplicaIndex, vote: Vote): boolean {
+  #hasValidSignature(place: ReplicaIndex, vote: Vote): boolean {
     vote.isChecked ||= this.#check(place, vote);
     return vote.isChecked;
   }

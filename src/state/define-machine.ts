@@ -181,7 +181,7 @@ class PlainMachine implements CallMachine {
   apply(call: MachineCall, context: ApplyContext): Json | undefined {
     const command = functionNamed(this.#definition.commands, call.name);
     // A rollback may reorder keys, and snapshots leave out an unused machine. So its first command works on a copy. Under the first
-    // rules they hold every machine, and we must reorder as the first release did.
+    // rules, snapshots hold every machine, and keys must end up in the order that the first release gave them: so no copy.
     const usesCopy = this.#index === 0 && !(context instanceof EntryContext && context.hasFirstRules);
     const box = usesCopy ? { state: plainState(this.#box.state) } : this.#box;
     // Even if the command throws: it may have reached the state through an object of its own, which no rollback sees.

@@ -77,7 +77,7 @@ export function unfinished(table: Table, fields: Fields, clock: TableClock): Jso
   for (const { key } of rows) {
     const row = find(table, key, clock)!;
     if (isFinished(row)) continue;
-    // Each character takes up to three bytes.
+    // We count characters. In UTF-8, the reply may reach 1.5 times `mapRangeBytesMax`.
     characters += JSON.stringify(row).length;
     if (gates.length > 0 && characters > limits.mapRangeBytesMax / 2)
       return { gates, next: gates.at(-1)!.name };

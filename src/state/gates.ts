@@ -472,7 +472,7 @@ function resolve(table: Table, fields: Fields, context: TableContext): Json {
   return { kind: "resolved" } satisfies ResolveAnswer;
 }
 
-/** Deletes an old gate. The same action may then run again. */
+/** Deletes a gate that has run or is open. The same action may then run again. */
 function forget(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const kind = find(table, name, context)?.phase.kind;

@@ -55,7 +55,7 @@ export function firstInLine(table: Table, name: string, { now }: TableClock): re
   return rows.flatMap(({ value }) => (value.until > now ? [value.holder] : []));
 }
 
-/** Refreshes a waiter. */
+/** Writes a waiter's row, new or replaced. */
 export function storeWaiter(table: Table, name: string, waiter: Waiter): void {
   table.setLazily(waiterKey(name, waiter.turn), waiter);
 }

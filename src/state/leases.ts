@@ -73,7 +73,7 @@ export type LeaseNews = {
   readonly place: number;
 };
 
-interface Seen {
+interface SweepCursor {
   readonly key: string;
   /** When the last sweep of all leases ended. Absent under the first rules. */
   readonly at?: number;
@@ -81,7 +81,7 @@ interface Seen {
 
 const seenKey = "seen";
 /** Pause between two sweeps for expired leases. */
-const roundMs = 1000;
+const sweepPauseMs = 1000;
 
 /** The share of the promised time that a holder may rely on: clocks drift, and stopping takes a moment. */
 const certainShare = 0.9;
@@ -276,9 +276,9 @@ function expireAndGrant(table: Table, name: string, lease: Lease, context: Table
  */
 function expireSome(table: Table, context: TableContext): void {
   const start = leaseKey("");
-  const { key: seen = start, at = 0 } = table.getOften<Seen>(seenKey) ?? {};
+  const { key: seen = start, at = 0 } = table.getOften<SweepCursor>(seenKey) ?? {};
   const hasPauses = context.version > 1;
-  if (hasPauses && seen === start && at > 0 && context.now < at + roundMs) return;
+  if (hasPauses && seen === start && at > 0 && context.now < at + sweepPauseMs) return;
   const rows = table.rows<Lease>(start, checkedAtOnce, seen);
   for (const { key, value } of rows) {
     const name = key.slice(start.length);
@@ -286,8 +286,9 @@ function expireSome(table: Table, context: TableContext): void {
     if (isOver) store(table, name, expireAndGrant(table, name, value, context));
   }
   const last = rows.length < checkedAtOnce ? start : rows[rows.length - 1]!.key;
-  if (hasPauses && last === start) table.setLazily(seenKey, { key: last, at: context.now } satisfies Seen);
-  else if (last !== seen) table.setLazily(seenKey, { key: last } satisfies Seen);
+  if (hasPauses && last === start)
+    table.setLazily(seenKey, { key: last, at: context.now } satisfies SweepCursor);
+  else if (last !== seen) table.setLazily(seenKey, { key: last } satisfies SweepCursor);
 }
 
 function grant(

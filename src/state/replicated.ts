@@ -93,7 +93,7 @@ export class ReplicatedState {
    * A kind of state that this program lacks, but the log has a command for it (D56). A snapshot of ours would lose that command.
    */
   lackedKind: string | undefined;
-  /** Only a group that was moved (S32) gets beyond this index. Its unused machines have no record of that move. */
+  /** A restored or recovered group continues beyond this index (S32). Watches from before it get `compacted`, also for unused machines. */
   unreachedIndex = 0;
   readonly #machines: Machines;
   readonly #needs: Needs;
@@ -329,7 +329,7 @@ export class ReplicatedState {
     this.#applied = later.#applied;
   }
 
-  /** 16 bytes, equal exactly if the applied index, the sessions, the request ids and all machines are equal. */
+  /** 16 bytes, equal exactly if the rules, the applied index, the sessions, the request ids and all machines are equal. */
   digest(): Uint8Array {
     const machines = this.#machines.included.map((named) => digestOfMachine(named));
     return stateDigest(this.rules.inForce, this.#applied, this.#sessions, this.#requestIds, machines);
@@ -370,7 +370,8 @@ export class ReplicatedState {
     this.#requireRules(inForce, index, kind);
     if (kind !== undefined && inForce.kinds === undefined && this.#skippedKinds.size < limits.kindsOfStateMax)
       this.#skippedKinds.add(kind);
-    // The first release also logged commands for kinds that nobody had. Rules that name the kinds give all others no effect.
+    // The first release also logged commands for kinds that nobody had. Once rules list the kinds, a command for another kind has no
+    // effect on any member, so our snapshot loses nothing.
     if (inForce.number === 1 || inForce.kinds !== undefined) return;
     if (kind !== undefined && !known.kinds.has(kind)) this.lackedKind = kind;
   }

@@ -38,7 +38,7 @@ export const statementParts: TableMachineParts = {
     [recordQuery]: (table, fields) =>
       fields.value("policy") === undefined ? keysRecord(table) : record(table, fields),
   },
-  // The name is what a statement says. Commands without one touch only what is the client's own.
+  // Roles are checked against `name`, which holds the statement's `says`. Commands without it touch only the client's own rows.
   namesOf: (_table, fields) => (fields.value("name") === undefined ? [] : [fields.name("name")]),
 };
 
@@ -60,7 +60,7 @@ function attest(table: Table, fields: Fields, context: TableContext): Json {
   if (objection !== undefined) throw new MalformedError(objection);
   const key = wordKey(subject.sha256, says, word.by);
   const stored = table.get<StoredWord>(key);
-  // In a full table a client can still revoke its affirmation, or replace it with a key that has its row.
+  // A full table still allows revoking a statement, and replacing it if its signing key is known: neither adds a row.
   if (stored === undefined || table.get(ownerKey(signed.key)) === undefined) requireRoom(table);
   // Otherwise somebody who used the name before its first key could block it with a high number.
   const before = stored !== undefined && counts(table, stored) ? stored : undefined;

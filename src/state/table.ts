@@ -377,7 +377,7 @@ export class TableMachine implements CallMachine {
     return this.#table.flush();
   }
 
-  /** Writes the head as a row. Done only for digests and snapshots, because every command changes it. */
+  /** Writes the head as a row. Every command changes it, so we write it only after the first one, and when the whole state is needed. */
   #writeHead(): void {
     if (this.#isHeadWritten) return;
     this.#isHeadWritten = true;

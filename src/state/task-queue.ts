@@ -80,7 +80,7 @@ interface Reference {
   readonly id: number;
 }
 
-/** What was enqueued. Version 1 stores only the value, in a row that is found by queue and id. `linksOf` needs this order. */
+/** What was enqueued. Version 1 stores only the value, in a row that is found by queue and id. Keep `value` first: `linksOf` skips it. */
 interface TaskContent {
   readonly value: Json;
   readonly queue?: string;
@@ -435,7 +435,7 @@ export function nextDueMs(table: Table, name: string, { now, time }: TableClock)
   return nextMs === Number.POSITIVE_INFINITY ? undefined : Math.max(0, nextMs);
 }
 
-/** The first `count` tasks in this state with a higher id than `after`. */
+/** The first `count` tasks in this order, behind `after`: an id, or for `due` the time at which a claim ends. */
 export function tasksThatAre(
   state: "dead" | "blocked" | "due",
   table: Table,

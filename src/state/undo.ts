@@ -49,7 +49,7 @@ export function readOnly<T>(data: object, run: (view: object) => T): T {
 class UndoRecorder implements ProxyHandler<object> {
   readonly #mode: "read" | "write";
   readonly #undoLog: UndoEntry[] = [];
-  /** Keys that are in the undo log, of those that we log only once. */
+  /** Array elements, and keys whose object was replaced, that are in the undo log already. We log those only once. */
   #loggedKeys: Map<object, Set<string>> | undefined;
   /** By array: from this index on, it has no holes. */
   #wholeFrom: Map<object, number> | undefined;

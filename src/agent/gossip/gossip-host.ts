@@ -29,7 +29,7 @@ export interface GossipHostOptions extends Omit<GossipOptions, "random"> {
 const checkIntervalMicros = 10_000;
 /** If its timer is this late, the process stood still. */
 const stillMicros = 250_000;
-/** After that it takes this long to read what has come meanwhile. */
+/** After a standstill, we hold tasks this long, so that the process can first read what arrived meanwhile. */
 const catchUpMicros = 10_000;
 /** We also wait this many turns of the event loop: one reads a connection's requests, one its end, and one reports that. */
 const catchUpTurns = 3;

@@ -5,7 +5,6 @@
 import { MalformedError } from "../../core/errors.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
-import { wireVersionMax } from "../../core/wire-version.ts";
 import { decodeGossip, encodeGossip, type GossipMessage } from "../../gossip/index.ts";
 import { isReachable, parseAddress } from "../../platform/address.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "../../net/connection.ts";
@@ -193,7 +192,7 @@ export class Streams {
         if (agent === self) opened.close("it leads back to this agent");
         // Wait until the connection is ready to take frames from the stream.
         else if (hasFrame(version, "gossip")) setImmediate(() => stream.opened());
-        else opened.close(`it uses wire version ${version}, and gossip needs ${wireVersionMax}`);
+        else opened.close(`it uses wire version ${version}, which has no gossip`);
         return stream;
       },
       failed: ({ code }) => {

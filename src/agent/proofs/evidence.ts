@@ -82,7 +82,7 @@ function describe({ members, group }: Roster, evidence: Evidence): EvidenceSumma
       const did = `committed to a batch as number ${commit.sequence} in view ${view}, and left for view ${change.view} as if it had not`;
       const said = [
         `"I commit to ${nameOfBatch(commit)} as number ${commit.sequence}, in view ${view}"`,
-        `"I leave for view ${change.view}, and behind number ${change.stable.sequence} I have prepared ${preparedIn(change.prepared)}"`,
+        `"I leave for view ${change.view}, and after number ${change.stable.sequence} I have prepared ${preparedIn(change.prepared)}"`,
       ];
       return { accused, group, did, said };
     }

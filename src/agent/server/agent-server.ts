@@ -1,6 +1,6 @@
 /**
- * Accepts connections: one TCP port and one Unix socket, for peers and clients alike. The first frame says who connects, and in which
- * version. If that does not fit, we say why and close.
+ * Accepts connections: one TCP port and one Unix socket, for peers and clients alike. Those that begin with HTTP go to `http`. On the
+ * others, the first frame says who connects, and in which version. If that does not fit, we say why and close.
  */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -278,7 +278,7 @@ export class AgentServer {
     return this.#options.clients.clientGuard.identify(visitor, { token: key, asAgent });
   }
 
-  /** `client`: who it is, or why it may not come in; undefined for an agent. */
+  /** `client`: who it is, or why it may not come in; undefined for an agent, or a client of another cluster. */
   #greet(
     hello: Hello,
     client: ClientId | QuorateError | undefined,

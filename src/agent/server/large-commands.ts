@@ -6,7 +6,10 @@
 import { entrySequence, entrySession } from "../../core/entry.ts";
 import { limits } from "../../core/limits.ts";
 
-/** For all groups together. Twice what a client may have unanswered in one (`unsettledBytesMax`), so that a lone client of one group never waits. */
+/**
+ * For all groups together. Twice what a client may have unanswered in one (`unsettledBytesMax`), so that a lone client of one
+ * group never waits.
+ */
 const bytesMax = 2 * limits.inFlightBytesMax;
 const largeBytesMin = 16 * 1024;
 /** A connection may have one command of this size in flight without waiting: all its other calls would wait, too. */

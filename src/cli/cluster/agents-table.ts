@@ -18,7 +18,7 @@ export interface AgentRow {
   readonly pid: number | undefined;
   /** The agent's status of the group; undefined if it gives none. */
   readonly status: GroupStatus | undefined;
-  /** Shown instead of a role if there is no status: `down`, `starting`, `paused`. */
+  /** Shown instead of a role if there is no status, such as `down`, `starting`, `paused` or `silent`. */
   readonly state: string;
   /** Why it is down, or that its disk hangs. */
   readonly note: string;

@@ -50,7 +50,7 @@ export interface ClusterOptions extends ClusterStart {
   readonly needed: "all" | "quorum";
 }
 
-/** Others can join at any time. */
+/** The number of agents in a new folder. One is enough: with raft and paxos, more can be added later. */
 export const agentsDefault = 1;
 
 export interface RunningCluster extends AsyncDisposable {

@@ -34,7 +34,7 @@ export function withOut(command: Command): Command {
     .option("--force", "replace an existing file");
 }
 
-/** False if it has printed the bytes instead. */
+/** Writes the bytes to `--out` and returns true. Without `--out`, prints them and returns false. */
 export function saveFile(bytes: Uint8Array, { out, force }: OutOptions, context: CommandContext): boolean {
   if (out === undefined) context.printers.out.raw(decodeText(bytes));
   else {

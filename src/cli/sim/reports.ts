@@ -32,7 +32,7 @@ export function warn(context: CommandContext, warnings: readonly string[] = []):
 
 /** The JSON form. */
 export function summaryOf({ failure, ...result }: SeedResult, replay: string): object {
-  // Injected faults are for `--shrink`.
+  // Leave out the injected faults (`misfortunes`): only `--shrink` needs them.
   const about = { ...result, misfortunes: undefined, ok: failure === undefined };
   if (failure === undefined) return about;
   const { invariant, detail, story = [], agents } = failure;

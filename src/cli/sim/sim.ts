@@ -45,7 +45,7 @@ function withOptions(command: Command): Command {
     .option("--first <n>", "start with this seed instead of a random one", seed)
     .option(
       "--workers <n>",
-      "number of parallel processes (default: one per processor, or 1 with --seeds)",
+      "number of parallel processes (default: 1; one per processor with --minutes, --hours or --soak)",
       wholeNumber(1, workersMax),
     )
     .option("--failures <file>", "append each failure to this file, as a line of JSON")

@@ -1,4 +1,4 @@
-/** Runs seeds in child processes, one per processor: the parent sends seeds, and the child runs them one by one. */
+/** Runs seeds in child processes, one per worker: the parent sends seeds, and the child runs them one by one. */
 import { fork } from "node:child_process";
 import { once } from "node:events";
 

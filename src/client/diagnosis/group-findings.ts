@@ -51,7 +51,7 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
       "Start its members with their data; only they can add others. If they run, name one with --agent. If all are lost for good, restore its backup.",
     );
   // Without a leader, even the newest status may lack members that were added since.
-  const current = findLeader(views, group) && newestOf(withoutStopped(group, views), group);
+  const current = findLeader(views, group) && newestOf(withoutOtherHistories(group, views), group);
   const namesakes = namesakesIn(views, group);
   const members = views.filter((view) => {
     if (namesakes.has(view)) return true;
@@ -85,7 +85,7 @@ export function disagreementsIn(group: string, views: readonly AgentView[]): rea
   const split = twoHistories(group, views);
   if (split !== undefined) return [split];
   const found = new Findings(`group ${group}`);
-  const statuses = statusesOf(group, withoutStopped(group, views));
+  const statuses = statusesOf(group, withoutOtherHistories(group, views));
   findNamesakes(found, group, views);
   for (const view of views) findObjections(found, group, view, views);
   compareMechanisms(found, statuses);
@@ -158,7 +158,7 @@ function findNamesakes(found: Findings, group: string, views: readonly AgentView
 
 /** For the members that share one history. */
 function compareMembers(found: Findings, group: string, allViews: readonly AgentView[]): void {
-  const views = withoutStopped(group, allViews);
+  const views = withoutOtherHistories(group, allViews);
   const statuses = statusesOf(group, views);
   const newest = newestOf(views, group);
   // An agent that has joined knows no members until it is added.
@@ -419,7 +419,7 @@ function compareDigests(found: Findings, statuses: readonly MemberStatus[]): voi
 }
 
 /** Leaves out what stopped members and namesakes say of the group: it belongs to another history. */
-function withoutStopped(group: string, views: readonly AgentView[]): readonly AgentView[] {
+function withoutOtherHistories(group: string, views: readonly AgentView[]): readonly AgentView[] {
   const namesakes = namesakesIn(views, group);
   return views.map((view) => {
     if (view.groups.get(group)?.contradiction === undefined && !namesakes.has(view)) return view;

@@ -74,7 +74,7 @@ export interface AreaFace {
 }
 
 /** The group drops a waiting request that is not repeated within this time. */
-const placeMs = 3 * clockTickMs;
+const placeInLineMs = 3 * clockTickMs;
 
 const checkAreaOptions = checker("areas", '{ intent: "rename login" }', {
   ...claimChecks,
@@ -106,7 +106,7 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
   const table = new TableClient<AreaHolder>(client, machine, { of: "area" });
   const face: AreaFace = {
     acquire: async (areas, options) => {
-      const reply = await take(table, areas, options, placeMs);
+      const reply = await take(table, areas, options, placeInLineMs);
       if (reply.kind === "held") return reply.lease;
       throw notDone(
         "TIMEOUT",

@@ -78,8 +78,8 @@ export interface LeaseFace {
    */
   evict(name: string, token: number, call?: Call): Promise<boolean>;
   /**
-   * Yields an item whenever a client gets or loses the lease. An expired lease is noticed only when another client asks
-   * for it, so a dead holder is reported when its successor comes.
+   * Yields an item whenever a client gets or loses the lease. An expiry shows only with a later command,
+   * so a dead holder may be reported only when its successor comes.
    */
   watch(name: string, options?: WatchOptions): AsyncIterable<LeaseNews & { readonly index: number }>;
 }

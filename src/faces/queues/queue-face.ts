@@ -51,7 +51,7 @@ export interface EnqueueOptions extends Call {
   readonly after?: readonly number[] | undefined;
 }
 
-/** A task whose last attempt failed. It is kept until you `retry` or `remove` it. */
+/** A task whose last attempt failed, or that waited for a task that was removed. It is kept until you `retry` or `remove` it. */
 export type DeadLetter<V = Json> = Omit<DeadTask, "value" | "key"> & {
   readonly value: V;
   readonly key: string | undefined;

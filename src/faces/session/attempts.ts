@@ -21,7 +21,7 @@ export class Attempt<T> extends Waiter {
   #timer: FaceTimer | undefined;
   #backOffMs: number = retryDelayMs.backOffMin;
   #settled = false;
-  lastRetryMs: number = Number.POSITIVE_INFINITY;
+  lastRetryAtMs: number = Number.POSITIVE_INFINITY;
   refusal: Refusal | undefined = undefined;
   /** Makes the error for a missed deadline. Default: one whose outcome is `notDone`. */
   whenLate: (() => QuorateError) | undefined = undefined;
@@ -56,7 +56,8 @@ export class Attempt<T> extends Waiter {
     this.refusal = refusal;
     const { clock } = this.#owner;
     // A change that was only refused is known not to be done. A retry that is unanswered at the deadline would make that unknown.
-    const leftMs = this.hasBegun?.() === false ? this.lastRetryMs - clock.nowMs() : Number.POSITIVE_INFINITY;
+    const leftMs =
+      this.hasBegun?.() === false ? this.lastRetryAtMs - clock.nowMs() : Number.POSITIVE_INFINITY;
     if (leftMs <= 0) return;
     const delayMs = Math.min(leftMs, this.#backOffMs * (0.75 + clock.random() / 2));
     this.#backOffMs = Math.min(this.#backOffMs * 2, retryDelayMs.backOffMax);
@@ -134,7 +135,7 @@ export class Attempts {
       const attempt = new Attempt<T>(this, start, resolve, reject);
       const nowMs = this.clock.nowMs();
       attempt.deadlineMs = nowMs + timeoutMs;
-      attempt.lastRetryMs = attempt.deadlineMs - Math.min(timeoutMs / 4, lastAnswerMsMax);
+      attempt.lastRetryAtMs = attempt.deadlineMs - Math.min(timeoutMs / 4, lastAnswerMsMax);
       attempt.signal = signal;
       this.waiters.add(attempt, nowMs);
       attempt.start();

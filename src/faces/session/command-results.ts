@@ -29,8 +29,8 @@ export function resultOf(
     case "rejected": {
       const error = rejectedError(answer.message);
       // The group checks the role before the request id, so an earlier copy may have taken effect.
-      const isOpen = error.code === "DENIED" && pending.isRepeat && pending.place !== "retrying";
-      return isOpen ? errorForCall(error, "unknown", pending.requestId) : error;
+      const mayHaveApplied = error.code === "DENIED" && pending.isRepeat && pending.place !== "retrying";
+      return mayHaveApplied ? errorForCall(error, "unknown", pending.requestId) : error;
     }
     case "unknownMachine":
       return unknownMachineError(pending.command.machine);

@@ -80,7 +80,7 @@ export class Retransmitter {
       this.#rewindMs = nowMs;
       this.#rewindFrom = from;
       this.#rewindCause = cause;
-      this.#backOffTimer = this.#clock.after(this.#jittered(this.#backOffMs), () => this.#now());
+      this.#backOffTimer = this.#clock.after(this.#jittered(this.#backOffMs), () => this.#rewindNow());
       this.#backOffMs = Math.min(this.#backOffMs * 2, retryDelayMs.backOffMax);
       return;
     }
@@ -101,7 +101,7 @@ export class Retransmitter {
     this.#silenceTimer = undefined;
   }
 
-  #now(): void {
+  #rewindNow(): void {
     const from = this.#rewindFrom ?? 0;
     this.cancelRewind();
     this.#retransmit(from, this.#rewindCause === "guess");

@@ -13,7 +13,7 @@ export class SessionWindow<T> {
   #lowest = 1;
   #next = 1;
   #byteLength = 0;
-  /** The first sequence that is sent after the copies that `lostBefore` last asked for. */
+  /** `next` at the time of the last resend. Answers to lower sequences may predate that resend, so they cause no other. */
   #afterCopies = 0;
 
   /** `sizeOf`: an item's size, which must not change. The window is full once the sizes add up to `bytesMax` or more. */

@@ -19,9 +19,9 @@ import { accessMachine } from "../../state/grants.ts";
 const onceOnlyKinds = new Set<StockKind | undefined>(["gates", "queues", "statements"]);
 
 /**
- * Replaces the backup's gates and tasks by the later ones, with the request ids used for them and for plain values. Rejects
- * like `DataFolder.open`, and with `DATA_FOREIGN` if the agent's group is not the one of the backup. `machines`: empty ones, of the
- * kinds that the backup was read with.
+ * Replaces the backup's gates, tasks, statements and roles by the later ones, with the request ids used for them and for plain
+ * values. Rejects like `DataFolder.open`, and with `DATA_FOREIGN` if the agent's group is not the one of the backup. `machines`:
+ * empty ones, of the kinds that the backup was read with.
  */
 export async function addLaterActions(
   backup: ReadBackup,

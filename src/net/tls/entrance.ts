@@ -12,7 +12,7 @@ import { dialledName, distrust, onlyWithKeys, partyAt, type Credentials, type Pa
 export interface Visitor {
   /** For the log. */
   readonly where: string;
-  /** The name in its certificate. Absent: it came through the agent's folder, or the agents have no keys. */
+  /** The name in its certificate. Absent: it has shown no trusted one, came through the agent's folder, or the agents have no keys. */
   readonly party?: Party;
   /** Why it will be refused. */
   readonly objection?: string;

@@ -24,7 +24,8 @@ export const queueModel: Model<readonly QueueItem[], QueueInput, QueueOutput> = 
     return correct.kind === "empty" ? state : state.slice(1);
   },
   keyOf: (state) => JSON.stringify(state),
-  // Only a dequeue that found nothing can be placed at once. For an item, another client may need it, while this one takes the next equal one.
+  // Only a dequeue that found nothing can be placed at once. For an item, another client may need it, while this one takes the
+  // next equal one.
   isEager: (_, __, output) => output.kind === "empty",
   places,
   answer,
