@@ -58,7 +58,8 @@ test.for([
   const folder = temporaryFolder();
   symlinkSync(keys.folder, join(folder, "keys"));
   for (const host of ["127.0.0.1", "localhost"]) {
-    const here = script.replace("https://127.0.0.1:7400", url.replace("127.0.0.1", host));
+    const here = script.replace("https://10.0.0.2:7400", url.replace("127.0.0.1", host));
+    expect(here).not.toMatch(/https:\/\/10\./);
     const [file = "", ...words] = commandOf(here);
     // Pass on no proxy settings.
     const { stdout } = await run(file, words, {
