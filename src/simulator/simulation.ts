@@ -291,7 +291,10 @@ export class Simulation {
     const { options, events, trace } = this.#stage;
     this.#healthy = this.#faults.end();
     this.#idleUntil = 0;
-    trace?.write("faultsEnd", undefined, { well: this.#healthy.map((agent) => agent.name) });
+    trace?.write("faultsEnd", undefined, {
+      well: this.#healthy.map((agent) => agent.name),
+      cut: this.#faults.links.cutDirections,
+    });
     for (const client of this.#clients) client.askLast();
     this.#holders.end();
     // An agent refuses snapshots for a while after a full disk. Scenarios have little time to converge, so we add that pause.

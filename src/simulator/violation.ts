@@ -12,7 +12,8 @@ export const invariants = {
   knownProgress: "A leader's match index for a peer is never above what is on the peer's disk.",
   membersInForce: "An agent uses the newest configuration in its own log (Raft, section 6).",
   pollIsFree: "A pre-vote request does not change the voter's term (thesis, section 9.6).",
-  leaderIsBacked: "An agent that hears a leader rejects pre-votes for others (thesis, section 4.2.3).",
+  leaderIsBacked:
+    "An agent that hears a leader rejects pre-votes for others, and campaigns for a transfer only if a leader asked for it (thesis, section 4.2.3).",
   upToDateVote: "A voter rejects candidates whose log is older than its own (Raft, section 5.4.1).",
   newestLog:
     "A new Multi-Paxos leader has adopted the newest log of a quorum that promised (Lamport, 2001, phase 1).",

@@ -69,6 +69,8 @@ export function checkOptions(options: SimOptions): void {
     if (names.filter(given).length > 1)
       throw usageFailure(`${listed(names)} exclude each other.`, "Give one of them.");
   }
+  if (options.page === true && (options.seconds ?? 0) > 3600)
+    throw usageFailure("The page plays up to 3,600 seconds.", "Give fewer.");
   const isOne = given("seed") || given("replay") || given("page");
   const one = singleRunOptions.find(given);
   if (one !== undefined && !isOne) throw usageFailure(`--${one} needs a single run.`, "Add --seed.");
@@ -95,7 +97,11 @@ export function warningsFor(options: SimOptions): readonly string[] {
   const { liars = 0, agents } = options;
   const warnings: string[] = [];
   if (liars > 0 && agents === undefined)
-    warnings.push("A seed that draws a small group has fewer liars: one member stays honest. Add --agents.");
+    warnings.push(
+      "A seed that draws a small group has fewer liars, since one member stays honest, but may have more than it tolerates. Add --agents.",
+    );
+  if (options.lies !== undefined && options.liars === undefined)
+    warnings.push("Many seeds draw no liar. Add --agents 4 --liars 1.");
   if (agents !== undefined && liars >= agents)
     warnings.push(`One member stays honest, so there is room for ${counted(agents - 1, "liar")}.`);
   if (options.steps !== undefined && typeof options.scenario === "string")

@@ -95,6 +95,7 @@ describe("quorate sim", () => {
   it("says if a group has room for fewer liars than asked for", async () => {
     const pbft = ["--mechanism", "pbft", "--seed", "1"];
     expect((await sim([...pbft, "--liars", "4", "--agents", "4"])).err).toContain("room for 3 liars.");
+    expect((await sim([...pbft, "--lies", "equivocates"])).err).toContain("Many seeds draw no liar");
     expect((await sim([...pbft, "--liars", "3"])).err).toContain("Add --agents");
     expect((await sim([...pbft, "--liars", "1", "--agents", "2"])).err).toBe("");
   });

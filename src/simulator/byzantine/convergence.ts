@@ -79,7 +79,7 @@ function waitFor(group: ByzantineGroup, end: number, missing: () => readonly str
   }
 }
 
-/** An idle group must be silent, unless one member is in a view change on its own: it keeps resending that. */
+/** An idle group must be silent. We skip this if a member lies, is down, or is in a view change on its own, which it keeps resending. */
 export function checkQuiet(group: ByzantineGroup): void {
   if (group.liars.size > 0) return;
   // A message on a slow link may take over a minute, and is then answered.
@@ -88,5 +88,5 @@ export function checkQuiet(group: ByzantineGroup): void {
   const { sent } = group;
   group.run(quietAfterMicros);
   if (group.sent > sent)
-    throw new Violation("convergence", `${group.sent - sent} messages, and nothing to say`);
+    throw new Violation("convergence", `${group.sent - sent} messages were sent although the group is idle`);
 }

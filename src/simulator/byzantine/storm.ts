@@ -109,7 +109,10 @@ function leaveBehind(group: ByzantineGroup, member: Member, prng: Prng): void {
 
 function slowLink(group: ByzantineGroup, member: Member, prng: Prng): void {
   const other = otherThan(group, member, prng);
-  if (other !== undefined) group.slow.set(`${member.id} ${other}`, prng.pick([1, 10, 100]));
+  if (other === undefined) return;
+  const factor = prng.pick([1, 10, 100]);
+  group.note(`messages from ${member.id} to ${other} take ${factor} times as long`);
+  group.slow.set(`${member.id} ${other}`, factor);
 }
 
 function slowDisk(group: ByzantineGroup, { id }: Member, prng: Prng): void {

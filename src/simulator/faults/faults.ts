@@ -210,7 +210,7 @@ export class Faults {
     agent.resume();
   }
 
-  /** Aliases from an earlier release, which scripts written as functions may still use. */
+  /** Shortcuts for scenarios. Scripts written as functions for an earlier release use them too. */
   readonly hangDisk: DiskFaults["hang"] = (agent, micros) => this.disks.hang(agent, micros);
   readonly rot: DiskFaults["rot"] = (agent) => this.disks.rot(agent);
   readonly partition: LinkFaults["partition"] = (linked) => this.links.partition(linked);

@@ -35,16 +35,18 @@ export class LinkFaults {
   /** Cuts every direction for which `linked` returns false, and restores the others. `facts`: more fields for the trace. */
   partition(linked: LinkFilter, facts: Readonly<Record<string, unknown>> = {}): void {
     this.#stage.faultSchedule.counts.partitions += 1;
-    const cut: string[] = [];
-    for (const from of this.#agents) {
-      for (const to of this.#agents) {
-        if (from === to) continue;
-        const whole = linked(from, to);
-        if (!whole) cut.push(`${from.name}>${to.name}`);
-        this.cut(from, to, !whole);
-      }
-    }
-    this.#stage.trace?.write("partition", undefined, { cut, ...facts });
+    for (const from of this.#agents)
+      for (const to of this.#agents) if (from !== to) this.cut(from, to, !linked(from, to));
+    this.#stage.trace?.write("partition", undefined, { cut: this.cutDirections, ...facts });
+  }
+
+  /** As traces have them: `a1>a2`. */
+  get cutDirections(): string[] {
+    return this.#agents.flatMap((from) =>
+      this.#agents
+        .filter((to) => to !== from && this.#stage.network.isCut(from.index, to.index))
+        .map((to) => `${from.name}>${to.name}`),
+    );
   }
 
   heal(): void {

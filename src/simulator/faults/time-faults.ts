@@ -28,8 +28,7 @@ export class TimeFaults {
   #jumpWall(): void {
     const agent = this.#stage.faultSchedule.anyone();
     const micros = this.#stage.faultSchedule.prng.between(-wallJumpMicros, wallJumpMicros);
-    this.#stage.trace?.write("wallJump", agent.name, { micros });
-    agent.clock.jumpWall(micros);
+    this.#note("wallJump", agent, micros).clock.jumpWall(micros);
   }
 
   stallLoop(agent: SimulatedAgent): void {

@@ -15,7 +15,7 @@ interface ObservedWrite {
   readonly state: Json;
   /** How much it adds to a counter. */
   readonly amount: number;
-  /** The writer's log position of this write. */
+  /** These three identify the write: its writer, that writer's generation, and its position in the writer's log. */
   readonly writer: AgentId;
   readonly generation: number;
   readonly through: number;

@@ -1,5 +1,5 @@
 /**
- * Processes that use leases, gates, a queue, votes and statements. They have faults of their own: they end, or stop for longer than a lease lasts and then
+ * Processes that use leases, areas, gates, a queue, votes and statements. They have faults of their own: they end, or stop for longer than a lease lasts and then
  * continue. Once the faults are over, each must finish what it does, and all tasks must end.
  */
 import { checkLinearizable } from "../checking/linearizable.ts";

@@ -131,7 +131,7 @@ export class TaskLedger {
     }
   }
 
-  /** S35: a task does not wait for one that was removed before it was enqueued. Its id is the index at which it was enqueued. */
+  /** S35: a task does not wait for one that was removed before it was enqueued. A task's id is the index at which it was enqueued. */
   #checkWaited(claim: TaskHandOut): void {
     for (const id of claim.after) {
       const removedAt = this.#removed.get(id);

@@ -115,7 +115,7 @@ function haveCaughtUp(run: ScenarioRun, agents: readonly SimulatedAgent[], how: 
 }
 
 function areThese(agents: readonly SimulatedAgent[], names: readonly string[]): boolean {
-  return agents.length === names.length && agents.every(({ name }) => names.includes(name));
+  return new Set(agents).size === names.length && agents.every(({ name }) => names.includes(name));
 }
 
 /** Reads one or more conditions joined by `and`. */

@@ -53,7 +53,9 @@ const changes: Readonly<Record<string, FrameUpdate>> = {
   resume: () => ({ condition: "running" }),
   slow: ({ isSlow }) => ({ isSlow: isSlow === true }),
   lie: () => ({ isLiar: true }),
-  diskHang: ({ time, micros }) => ({ diskHangsUntil: time + Number(micros) }),
+  diskHang: ({ time, micros }, { diskHangsUntil = 0 }) => ({
+    diskHangsUntil: Math.max(diskHangsUntil, time + Number(micros)),
+  }),
   value: ({ value, index }) => ({ value: value as string | undefined, index: index as number | undefined }),
   ask: ({ value }, { asked }) => ({ asked: [...asked, String(value)] }),
   told: ({ value }, { asked }) => ({ asked: asked.toSpliced(asked.indexOf(String(value)), 1) }),
@@ -153,17 +155,15 @@ export class Film {
     frames.push({ ...before, ...facts, ...change?.(line, before), time });
   }
 
-  #addLinks({ time, name, agent, to, cut, well }: TraceLine): void {
+  #addLinks({ time, name, agent, to, cut }: TraceLine): void {
     const before = [...this.#links.at(-1)!.cut];
     const link = `${agent}>${String(to)}`;
-    const isWell = (each: string): boolean =>
-      each.split(">").every((end) => (well as string[]).includes(end));
     const after: Readonly<Record<string, (() => readonly string[]) | undefined>> = {
       partition: () => cut as string[],
       heal: () => [],
       cut: () => [...before, link],
       mend: () => before.filter((each) => each !== link),
-      faultsEnd: () => before.filter((each) => !isWell(each)),
+      faultsEnd: () => cut as string[],
     };
     if (after[name] !== undefined) this.#links.push({ time, cut: new Set(after[name]()) });
   }

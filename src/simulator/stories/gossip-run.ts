@@ -99,7 +99,7 @@ export class GossipRun extends SmallRun {
       new Set(this.agents.map((agent) => this.valueAt(agent, key)?.value)).size > 1;
     for (
       const endsAtMs = fleet.nowMs + agreeMsMax;
-      [...this.#keys].some(differs);
+      this.waitingPuts > 0 || [...this.#keys].some(differs);
       fleet.run(fleet.nowMs + 100)
     )
       if (fleet.nowMs > endsAtMs) throw new Violation("valuesAgree", "the agents do not agree");

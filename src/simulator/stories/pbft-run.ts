@@ -15,7 +15,7 @@ import { SmallRun } from "./small-run.ts";
 
 export class PbftRun extends SmallRun {
   readonly #group: ByzantineGroup;
-  #collusion: Collusion | undefined;
+  readonly #collusion = new Collusion([]);
   readonly #isSlow: boolean[] = [];
   #puts = 0;
 
@@ -77,7 +77,8 @@ export class PbftRun extends SmallRun {
 
   hangDisk(agent: Actor, micros: number): void {
     this.trace?.write("diskHang", agent.name, { micros });
-    this.#member(agent).diskHangsUntil = this.events.now + micros;
+    const member = this.#member(agent);
+    member.diskHangsUntil = Math.max(member.diskHangsUntil, this.events.now + micros);
   }
 
   setSlow({ name, index }: Actor, isSlow: boolean): void {
@@ -91,11 +92,11 @@ export class PbftRun extends SmallRun {
     this.#group.setCut(this.#member(from).id, this.#member(to).id, isLost);
   }
 
-  /** Liars equivocate: the last of the other members gets different batches than the rest. */
+  /** Liars equivocate: the last correct member gets different batches than the rest. */
   lie(agent: Actor): void {
-    const { id } = this.#member(agent);
-    this.#collusion ??= new Collusion(this.#group.names.filter((name) => name !== id).slice(-1));
-    makeLiar(this.#group, id, this.#collusion, ["equivocates"]);
+    const { names, liars } = this.#group;
+    makeLiar(this.#group, this.#member(agent).id, this.#collusion, ["equivocates"]);
+    this.#collusion.deceived = new Set(names.filter((name) => !liars.has(name)).slice(-1));
   }
 
   valueAt(agent: Actor, key: string): HeldValue | undefined {

@@ -21,6 +21,40 @@ function played(story: string, mechanism: StoryMechanism, micros: number, seed =
 const valuesAt = ({ film }: Screening, time: number): unknown[] =>
   film.agentsAt(time).map(({ value }) => value);
 
+test("links that stay cut after the faults have ended are shown", () => {
+  // With this seed, one agent stays cut off.
+  const screening = new Screening({ seed: 7, mechanism: "raft", ends: true });
+  screening.playTo(Infinity);
+  expect(screening.film.cutAt(Infinity).size).toBeGreaterThan(0);
+});
+
+describe("a story's line counts", () => {
+  const endOf = (mechanism: StoryMechanism, ...lines: string[]): unknown =>
+    played(["title: a test", "agents: 4", "wait 1s", ...lines].join("\n"), mechanism, Infinity).end;
+
+  test("if it is the last, and a write of gossip", () => {
+    const screening = played("title: a test\nagents: 4\nwait 1s\nput k v at a1", "gossip", Infinity);
+    expect(valuesAt(screening, Infinity)).toContain("v");
+  });
+
+  test("if it names the last member as a second liar", () => {
+    const end = endOf("pbft", "let {a1,a4} lie", "put k v at a2", "put j v at a3", "wait 2s");
+    expect(end).toHaveProperty("violated");
+  });
+
+  test.each(["raft", "pbft"] as const)("if a shorter hang of the disk follows it, with %s", (mechanism) => {
+    const hangs = ["hang disk all for 10s", "hang disk all for 1ms"];
+    expect(endOf(mechanism, ...hangs, "put k v at a2", "expect k = v at all within 1s")).toHaveProperty(
+      "violated",
+    );
+  });
+
+  test("if it names a voter twice, and leaves one out", () => {
+    expect(endOf("raft", "expect voters {a1,a2,a3,a4}")).not.toHaveProperty("violated");
+    expect(endOf("raft", "expect voters {a1,a1,a2,a3}")).toHaveProperty("violated");
+  });
+});
+
 describe("the stories of the page", () => {
   test.each(Object.entries(stories))("%s meets its expectations", (_name, { mechanism, story }) => {
     for (const each of mechanism === "all" ? mechanisms : [mechanism])

@@ -18,6 +18,8 @@ export abstract class SmallRun implements StoryRun {
   readonly trace: Trace | undefined;
   readonly agents: readonly Actor[];
   readonly roles: AgentRoles;
+  /** Writes that have not reached a running agent yet. */
+  protected waitingPuts = 0;
   readonly #shown: ShownValues<Actor>;
   readonly #latencyMicros: number;
 
@@ -69,10 +71,12 @@ export abstract class SmallRun implements StoryRun {
     const told = this.#shown.asked(agent, key, value, (each) => this.valueAt(each, key));
     // As a real client would, it waits for an agent that does not run.
     const attempt = (): void => {
-      if (agent.condition === "running")
+      if (agent.condition === "running") {
+        this.waitingPuts -= 1;
         this.put(agent, key, value, () => this.events.after(this.#latencyMicros, told));
-      else this.events.after(10_000, attempt);
+      } else this.events.after(10_000, attempt);
     };
+    this.waitingPuts += 1;
     this.events.after(this.#latencyMicros, attempt);
   }
 }

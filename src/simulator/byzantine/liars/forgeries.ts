@@ -100,23 +100,23 @@ function shortest(known: readonly SignedViewChange[], own: SignedViewChange): re
 export function newViewForger(tools: LiarTools): (message: NewView) => NewView {
   const { prng, state } = tools;
   const choose = prng.pick(choices);
-  const signsOthers = prng.chance(0.1);
+  const signsWrongDigests = prng.chance(0.1);
   return (message) => {
-    if (signsOthers) {
+    if (signsWrongDigests) {
       const proposed = message.proposed.map((_, at) =>
         state.sign("prePrepare", message.view, at + 1, new Uint8Array(digestBytes).fill(9)),
       );
       return tools.signedNewView({ ...message, proposed });
     }
     const known = heardChanges(message, tools);
-    return following(message, choose(known, ownWith(known, tools), tools), tools);
+    return following(message, choose(known, ownEmptyChange(known, tools), tools), tools);
   };
 }
 
 /** A second valid new view, based on other view changes, so that members may enter the same view with different plans. */
 export function otherNewView(message: NewView, tools: LiarTools): NewView {
   const known = heardChanges(message, tools);
-  const own = ownWith(known, tools);
+  const own = ownEmptyChange(known, tools);
   const others = tools.prng.shuffled(known.filter(({ place }) => place !== own.place));
   const changes = [own, ...others].slice(0, tools.state.quorum.quorum);
   return following(message, changes, tools);
@@ -132,7 +132,7 @@ function heardChanges(message: NewView, { state, collusion }: LiarTools): readon
 }
 
 /** Its own view change without prepared batches. */
-function ownWith(known: readonly SignedViewChange[], tools: LiarTools): SignedViewChange {
+function ownEmptyChange(known: readonly SignedViewChange[], tools: LiarTools): SignedViewChange {
   const { place } = tools;
   const before = known.find((each) => each.place === place) ?? known[0]!;
   return { place, change: tools.signedChange({ ...before.change, prepared: [] }) };

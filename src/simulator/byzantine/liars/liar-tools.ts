@@ -16,7 +16,7 @@ export class Collusion {
   /** Messages that liars have received, with the newest last. */
   readonly heard: GroupMessage[] = [];
   /** Members that get other messages than the rest. */
-  readonly deceived: ReadonlySet<AgentId>;
+  deceived: ReadonlySet<AgentId>;
   /** By digest of a batch: the digest of the batch that the deceived members get instead. */
   readonly variants: Map<string, Uint8Array> = new Map();
 

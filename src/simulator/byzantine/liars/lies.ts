@@ -149,7 +149,7 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
 
   altersBatches: (tools) => proposingInstead(tools, (batch) => otherBatch(batch, tools)),
 
-  /** Advances logged time as far as the other members allow. */
+  /** Stamps each batch further ahead than the one before. Backups must refuse those too far ahead of their clocks. */
   hurries: (tools) => {
     let ahead = 0;
     return proposingInstead(tools, (batch) => {
