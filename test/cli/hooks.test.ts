@@ -92,11 +92,11 @@ async function project(place: Workplace, ...flags: readonly string[]) {
   };
 }
 
-test("if QUORATE_DATA names a missing folder, hooks ask no other cluster", slow, async () => {
+test("if QUORATE_DATA names a missing folder, hooks say so, and ask no other cluster", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);
   await place.up("--agents", "1");
-  expect(await session("ann", { data: "missing" }).edit("a.ts")).toBe("");
+  expect(await session("ann", { data: "missing" }).edit("a.ts")).toContain("QUORATE_DATA names no folder");
   expect(await session("bob").edit("a.ts")).not.toContain('"deny"');
 });
 

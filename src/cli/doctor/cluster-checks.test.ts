@@ -107,6 +107,14 @@ describe("problems:", () => {
       ["problem: b speaks only version 2 of the wire protocol, too old to follow the group main any further"],
     ],
     [
+      "one has the newer rules, but its --wire-version-max keeps snapshots from it",
+      [
+        running("a", { report: { wireVersionMax: 3 }, status: { rules: { number: 2, kinds: {} } } }),
+        running("b", { status: { rules: { number: 2, kinds: {} } } }),
+      ],
+      ["problem: b speaks only version 2 of the wire protocol, too old to follow the group main any further"],
+    ],
+    [
       "one has the first version, which does not report its version",
       [running("a"), running("b"), { ...early, report: firstReport }],
       [

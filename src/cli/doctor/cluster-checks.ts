@@ -1,5 +1,6 @@
 /** Compares the agents of a cluster: who answers, versions, links, clocks and disks. */
 import { groupList } from "../other-groups.ts";
+import { rulesAddedIn } from "../../driver/rules-messages.ts";
 import { takesPart } from "../../net/gateway.ts";
 import { warningDays } from "../../net/tls/credentials.ts";
 import { withoutStop } from "../../core/arguments.ts";
@@ -18,7 +19,7 @@ import { ofAnotherCluster } from "../../files/cluster-id.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
-import { isTooOld, whyNoStatus } from "../../client/diagnosis/quorum-findings.ts";
+import { whyNoStatus } from "../../client/diagnosis/quorum-findings.ts";
 import { grouped } from "../../platform/grouped.ts";
 import { limits } from "../../core/limits.ts";
 import { dayMs } from "../../core/time-text.ts";
@@ -185,7 +186,7 @@ function compareVersions(found: Findings, running: readonly AgentView[]): void {
   for (const [version, those] of byWire) {
     if (version === newest) continue;
     const what = `${names(those)} ${those.length === 1 ? "speaks" : "speak"} only version ${version} of the wire protocol`;
-    const ahead = groupsAheadOf(those, running);
+    const ahead = version < rulesAddedIn ? groupsWithLoggedRules(running, those) : [];
     if (ahead.length === 0) found.warning(`${what}, so later features can't be used yet`, upgrade);
     else found.problem(`${what}, too old to follow the group ${ahead.join(", ")} any further`, upgrade);
   }
@@ -194,10 +195,14 @@ function compareVersions(found: Findings, running: readonly AgentView[]): void {
 }
 
 /** The groups of `those` that have taken newer rules, which an earlier program can't store. */
-function groupsAheadOf(those: readonly AgentView[], running: readonly AgentView[]): readonly string[] {
+function groupsWithLoggedRules(
+  running: readonly AgentView[],
+  those: readonly AgentView[],
+): readonly string[] {
   const statuses = running.flatMap(({ groups }) => [...groups.values()]);
-  const ahead = statuses.filter((status) =>
-    those.some((view) => isTooOld(view, status) && takesPart({ ...status, self: view.id })),
+  const ahead = statuses.filter(
+    (status) =>
+      status.rules?.kinds !== undefined && those.some(({ id }) => takesPart({ ...status, self: id })),
   );
   return [...new Set(ahead.map(({ group }) => group))];
 }

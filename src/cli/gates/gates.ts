@@ -205,7 +205,7 @@ function resolveCommand(context: CommandContext): Command {
     if ((ran !== undefined) === notRun)
       throw usageFailure("Say whether it has run.", "Give --ran or --not-run.");
     await using group = await openLog(options, context);
-    // The group stores a proven name, whatever the client calls itself.
+    // An upgraded group stores a proven name, whatever the client calls itself.
     const as = (await rightsIn(group)).name ?? options.as;
     const receipt = typeof ran === "string" ? context.valueFrom(ran) : { output: "" };
     const outcome = notRun ? "notRun" : { ran: receipt };

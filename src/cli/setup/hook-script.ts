@@ -43,7 +43,11 @@ case $QUORATE_DATA in *://*)
   exit 0 ;;
 esac
 why=
-[ -n "$QUORATE_DATA" ] && { ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"; exit 0; }
+if [ -n "$QUORATE_DATA" ]; then
+  ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"
+  echo '{"systemMessage":"Quorate did not check this: QUORATE_DATA names no folder from here. Give it an absolute path."}'
+  exit 0
+fi
 start=$(pwd -P)
 folder=$start
 while [ -n "$folder" ]; do

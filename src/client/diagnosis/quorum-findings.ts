@@ -99,7 +99,7 @@ export function isAboutQuorum({ what }: Finding): boolean {
 }
 
 /** The group has taken newer rules, which that agent can't get. One with `--wire-version-max` may have them already. */
-export function isTooOld({ report, groups }: AgentView, { group, rules }: GroupStatus): boolean {
+function isTooOld({ report, groups }: AgentView, { group, rules }: GroupStatus): boolean {
   const lacksRules = rules?.kinds !== undefined && groups.get(group)?.rules?.kinds === undefined;
   return lacksRules && report !== undefined && (report.wireVersionMax ?? 1) < rulesAddedIn;
 }
