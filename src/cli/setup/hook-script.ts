@@ -8,6 +8,12 @@ url="http://localhost/v1/hooks/$1?worktrees=$3"
 event=$(cat)
 unset CDPATH
 
+# Lets the tool call pass, and tells the user why. $1 goes into JSON as it is.
+unchecked() {
+  echo "{\\"systemMessage\\":\\"Quorate did not check this: $1\\"}"
+  exit 0
+}
+
 ask() {
   [ -d "$1" ] || return
   for agent in "$1" "$1"/*/; do
@@ -26,7 +32,7 @@ ask() {
       *) why="its agent gave no answer" ;;
     esac
   done
-  [ -n "$why" ] && echo "{\\"systemMessage\\":\\"Quorate did not check this: $why. Try: quorate doctor\\"}"
+  [ -n "$why" ] && unchecked "$why. Try: quorate doctor"
   exit 0
 }
 
@@ -39,14 +45,12 @@ main_of() {
 }
 
 case $QUORATE_DATA in *://*)
-  echo '{"systemMessage":"Quorate did not check this: hooks need an agent with a data folder on this machine, and QUORATE_DATA names a database."}'
-  exit 0 ;;
+  unchecked "hooks need an agent with a data folder on this machine, and QUORATE_DATA names a database." ;;
 esac
 why=
 if [ -n "$QUORATE_DATA" ]; then
   ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"
-  echo '{"systemMessage":"Quorate did not check this: QUORATE_DATA names no folder from here. Give it an absolute path."}'
-  exit 0
+  unchecked "QUORATE_DATA names no folder from here. Give it an absolute path."
 fi
 start=$(pwd -P)
 folder=$start

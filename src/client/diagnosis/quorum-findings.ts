@@ -52,10 +52,8 @@ function countVoters(
   // It answers us, but acknowledges nothing: it has another founding or history, its program is too old, its disk hangs, or the
   // leader has no link to it.
   const isMute = (id: string): boolean =>
-    views.some((view) => view.id === id && isFoundedApart(view.groups.get(status.group) ?? status, status)) ||
+    views.some((view) => view.id === id && cannotFollow(view, status)) ||
     leading?.groups.get(status.group)?.peers.find((peer) => peer.id === id)?.objectsAt !== undefined ||
-    views.some((view) => view.id === id && isTooOld(view, status)) ||
-    views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined) ||
     (here.has(id) && links.some((link) => link.id === id && !link.up));
   const away = voters.filter((id) => !here.has(id) || isMute(id));
   const present = voters.length - away.length;
@@ -96,6 +94,12 @@ function countVoters(
 /** Whether {@link checkQuorum} made this finding. */
 export function isAboutQuorum({ what }: Finding): boolean {
   return / here, \d+ needed/.test(what);
+}
+
+/** By the agent's own report. */
+function cannotFollow(view: AgentView, status: GroupStatus): boolean {
+  const own = view.groups.get(status.group) ?? status;
+  return isFoundedApart(own, status) || isTooOld(view, status) || view.report?.diskHangsMs !== undefined;
 }
 
 /** The group has taken newer rules, which that agent can't get. One with `--wire-version-max` may have them already. */
