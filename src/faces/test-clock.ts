@@ -2,7 +2,6 @@ import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
 
 interface Task {
   atMs: number;
-  order: number;
   task: () => void;
   referenced: boolean;
 }
@@ -11,7 +10,6 @@ interface Task {
 export class FakeClock implements FaceClock {
   #nowMs = 0;
   #sleptMs = 0;
-  #order = 0;
   #unique = 0;
   #seed: number;
   readonly #tasks = new Set<Task>();
@@ -40,7 +38,7 @@ export class FakeClock implements FaceClock {
   }
 
   after(delayMs: number, task: () => void): FaceTimer {
-    const entry: Task = { atMs: this.#nowMs + delayMs, order: this.#order++, task, referenced: false };
+    const entry: Task = { atMs: this.#nowMs + delayMs, task, referenced: false };
     this.#tasks.add(entry);
     return {
       ref: () => void (entry.referenced = true),
@@ -94,9 +92,10 @@ export class FakeClock implements FaceClock {
     const untilMs = this.#nowMs + ms;
     this.tick();
     for (;;) {
-      const due = [...this.#tasks]
-        .filter((task) => task.atMs <= untilMs)
-        .toSorted((a, b) => a.atMs - b.atMs || a.order - b.order)[0];
+      // A set keeps its order, so timers of the same time run in the order in which they were set.
+      let due: Task | undefined;
+      for (const task of this.#tasks)
+        if (task.atMs <= untilMs && task.atMs < (due?.atMs ?? Infinity)) due = task;
       if (due === undefined) break;
       this.#nowMs = Math.max(this.#nowMs, due.atMs);
       this.#tasks.delete(due);

@@ -31,9 +31,10 @@ import {
   type Checks,
   type ReadCall,
 } from "../options.ts";
-import { checkWork, type ClaimTask, doTasks, type WorkOptions } from "./queue-workers.ts";
+import { checkWork, doTasks, type WorkOptions } from "./queue-workers.ts";
 import { mayHaveExpired, TableClient } from "../table-client.ts";
 import { type ClaimOptions, TaskClaim } from "./task-claim.ts";
+import type { ClaimTask } from "./worker-claims.ts";
 
 /** Options of `enqueue`. */
 export interface EnqueueOptions extends Call {

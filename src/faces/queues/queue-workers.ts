@@ -9,8 +9,8 @@ import { checkTaskTtlMs, type HeldTask, type Task } from "./held-task.ts";
 import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
 import { checker, checkFunction, checkSignal, checkWhole, type Checks } from "../options.ts";
 import { stopListeningToAbort, listenToAbort } from "../../platform/signals.ts";
-import type { OnWait } from "./task-claim.ts";
 import { mayBeginTask, nextTurn } from "./turn-share.ts";
+import { type ClaimTask, WorkerClaims } from "./worker-claims.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
@@ -95,15 +95,6 @@ function warnOnce(): ErrorListener {
   };
 }
 
-/** The options with which a worker claims its next task. */
-export interface Want {
-  readonly ttlMs: number;
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal | undefined;
-}
-
-export type ClaimTask<V extends Json> = (want: Want, onWait: OnWait) => Promise<HeldTask<V> | undefined>;
-
 /**
  * Resolves once the signal has aborted and all tasks that had begun are finished. Rejects if no more tasks can be
  * claimed.
@@ -121,8 +112,14 @@ export async function doTasks<V extends Json>(
   const idle = new IdleWorkers(clock);
   const workers = Array.from({ length: work.concurrency }, async (_, number) => {
     if (number >= waitingWorkersMax) await idle.park();
-    // A parked worker replaces one that has ended, or ends for the same reason.
-    return doOneByOne({ ...work, run }, claim, idle, clock).finally(() => idle.wakeOne());
+    const claims = new WorkerClaims(work, claim, idle);
+    try {
+      await doOneByOne({ ...work, run }, claims, idle, clock);
+    } finally {
+      // A parked worker replaces one that has ended, or ends for the same reason.
+      idle.wakeOne();
+      await claims.end();
+    }
   });
   const ends = await Promise.allSettled(workers);
   const hint = "Tasks have been done: those that were not acknowledged come back by themselves.";
@@ -133,35 +130,28 @@ export async function doTasks<V extends Json>(
 
 async function doOneByOne<V extends Json>(
   work: Work<V>,
-  claim: ClaimTask<V>,
+  claims: WorkerClaims<V>,
   idle: IdleWorkers,
   clock: FaceClock,
 ): Promise<void> {
-  const { signal, ttlMs } = work;
-  let parked: Promise<void> | undefined;
-  const onWait: OnWait = (stop) =>
-    idle.waits(() => {
-      parked = idle.park();
-      stop();
-    });
-  const isOver = (): boolean => signal?.aborted === true;
+  const isOver = (): boolean => work.signal?.aborted === true;
   while (!isOver()) {
     try {
-      const task = await claim({ ttlMs, signal, timeoutMs: limits.callTimeoutMsMax }, onWait);
+      const task = await claims.next();
       while (task !== undefined && !mayBeginTask(clock)) await nextTurn(clock);
       // Meanwhile the client may have begun to close, the signal may have aborted, or other tasks may have blocked the renewals.
       if (task?.isEnding === true) continue;
       if (isOver() || task?.isOver === true) await task?.decline();
-      else if (task === undefined) await parked;
+      else if (task === undefined) await claims.parked;
       else {
         idle.gotTask();
-        await attempt(work, task);
+        await attempt(work, task, claims);
       }
     } catch (error) {
       if (isOver()) return;
       // While other queues fill the table, a worker can't register at an empty one.
       if (!isTemporary(error) && thrownMessage(error) !== queuesAreFull) throw error;
-      await pause(clock, pausedMs, signal);
+      await pause(clock, pausedMs, work.signal);
     }
   }
 }
@@ -169,13 +159,16 @@ async function doOneByOne<V extends Json>(
 async function attempt<V extends Json>(
   { run, retryMs, signal, onError }: Work<V>,
   task: HeldTask<V>,
+  claims: WorkerClaims<V>,
 ): Promise<void> {
   let hasRun = false;
   try {
     await run(task);
     hasRun = true;
     const wasEnded = task.isEnding;
-    if (!(await task.acknowledge()) && !wasEnded) throw task.signal.reason;
+    const acknowledged = task.acknowledge();
+    claims.claimAhead();
+    if (!(await acknowledged) && !wasEnded) throw task.signal.reason;
   } catch (error) {
     const reason = thrownMessage(error);
     if (signal?.aborted === true) {
