@@ -52,6 +52,8 @@ export function newIdleState(state: LogState, last: LogIndex | undefined): IdleS
     askAtBeat: state.quietBeats,
     last,
     round: 0,
+    checkpoint: undefined,
+    checkpointRound: 0,
     hibernating: false,
     asked: new Map(),
     hibernatingPeers: new Set(),
@@ -72,6 +74,11 @@ export function beat(state: LogState, leading: LeaderState): void {
   const { idle } = leading;
   const isQuiet = idle.last === state.log.last && idle.round === leading.round && isIdle(state, leading);
   idle.last = state.log.last;
+  const checkpoint = state.checkpoints.at(-1);
+  if (idle.checkpoint !== checkpoint) {
+    idle.checkpoint = checkpoint;
+    idle.checkpointRound = leading.round + 1;
+  }
   if (isQuiet) idleBeat(state, leading);
   else if (idle.hibernatingPeers.size > 0) wakeUp(state, "other");
   else {
@@ -102,7 +109,7 @@ function idleBeat(state: LogState, leading: LeaderState): void {
   for (const peer of leading.peers.values()) {
     const askedAtBeat = idle.asked.get(peer) ?? Number.NEGATIVE_INFINITY;
     if (idle.hibernatingPeers.has(peer) || askedAtBeat > answersBy) continue;
-    if (asks && mayBeAsked(state, peer)) ask(state, leading, peer);
+    if (asks && mayBeAsked(state, idle, peer)) ask(state, leading, peer);
     else sendHeartbeat(state, leading, peer);
   }
   hibernateAfterPeers(state, leading);
@@ -142,8 +149,10 @@ function isSettled(state: LogState): boolean {
   );
 }
 
-/** The peer must have reported its priority: the group does not hibernate before the preferred voter leads. */
-function mayBeAsked(state: LogState, peer: Progress): boolean {
+function mayBeAsked(state: LogState, idle: IdleState, peer: Progress): boolean {
+  // `hibernate` carries no digest, so the peer must have answered a heartbeat with our newest one (R21).
+  if (peer.roundAnswered < idle.checkpointRound) return false;
+  // It must have reported its priority: the group does not hibernate before the preferred voter leads.
   return peer.mode === "replicate" && peer.matched === state.log.last && peer.priority !== undefined;
 }
 

@@ -101,6 +101,9 @@ export interface IdleState {
   /** The end of the log and the round at the last heartbeat. Undefined: a lease read or a wake-up came since. */
   last: LogIndex | undefined;
   round: number;
+  /** Our newest digest at the last heartbeat, and a round from which all heartbeats carry it. */
+  checkpoint: Checkpoint | undefined;
+  checkpointRound: number;
   /** Peers that have yet to answer `hibernate`, and the beat at which it was sent. A heartbeat to a peer removes that peer. */
   readonly asked: Map<Progress, number>;
   /** Peers that hibernate. They have the whole log and get no heartbeats. */

@@ -143,6 +143,27 @@ describe("a member whose state differs", () => {
     expect(cluster.agent(2).eventsOf("converged")).toEqual([{ kind: "converged" }]);
   });
 
+  it.each(["arrives", "is lost"])(
+    "R21: learns it before it hibernates, if the first heartbeat with the digest %s",
+    (fate) => {
+      const cluster = new TestCluster({ hibernation, limits: { checkpointEntriesMax: 4 } }).start();
+      cluster.run(10);
+      cluster.agent(3).wrongState = true;
+      cluster.propose(cluster.agent(1), "a", "b", "c", "d");
+      // This heartbeat leaves before the leader has applied the checkpoint.
+      cluster.pass((cluster.agent(1).core.deadline - cluster.now.monotonic) / 1000);
+      cluster.wake(cluster.agent(1));
+      cluster.settle();
+      if (fate === "is lost")
+        cluster.delay(
+          ({ message }) => message.kind === "heartbeat",
+          () => beat(cluster),
+        );
+      cluster.run(1000);
+      expect(reports(cluster)).toEqual([undefined, undefined, 4]);
+    },
+  );
+
   it("R108: keeps itself and the leader awake", () => {
     const cluster = new TestCluster({ hibernation, limits: { checkpointEntriesMax: 4 } }).start();
     cluster.agent(3).wrongState = true;

@@ -123,6 +123,16 @@ export const stateBugs = [
   },
   {
     pitfall: 18,
+    bug: "a group hibernates before its newest digests are compared",
+    file: "src/log/hibernation.ts",
+    text: "peer.roundAnswered < idle.checkpointRound",
+    becomes: "false",
+    unseen: "an alarm about other bugs",
+    test: "src/log/cluster/checkpoints.test.ts",
+    title: "R21: learns it before it hibernates, if the first heartbeat with the digest arrives",
+  },
+  {
+    pitfall: 18,
     bug: "half of the voters outvote a leader's state",
     file: "src/log/checkpoints.ts",
     text: "agreeing.length < majority(voters.length)",
