@@ -39,7 +39,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 - Bodies are JSON, sent with \`Content-Type: application/json\`. A name at the end of a path may have slashes; elsewhere write \`%2F\`. Do that also if the name ends like another route, as \`pr/outcome\` does.
 - \`Authorization: Bearer TOKEN\` proves [a name and a role](guides/access.md).
 - \`Idempotency-Key\` makes a repeated request count once, at any agent. All clients share the keys, so make them random. Requests that acquire a lease, an area or a gate ignore it: repeat those with the same \`claim\`.
-  So do those for shared values, members, transfers, new tokens, logins and hooks.
+  Requests for shared values, members, transfers, new tokens, logins, hooks and gate renewals ignore it, too.
 - Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. For leases, areas, gates and
   motions, the events with that id come again. So does a transaction or a batch of values that arrived in part. A stream that fails or is denied
   ends with an event \`problem\`. If its client loses a right, the connection is closed without one.
@@ -47,7 +47,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
   An id of the log is an index and a mark of its cluster, like \`12-5f3a09c1\`; \`from\` takes it, too. That of another cluster gets 410 (\`COMPACTED\`).
   A bare index can't be checked like that. An id beyond the log gets 400, or a \`problem\` once the group has a leader.
   Shared values that resume at another agent, or after its restart, begin with an event \`reset\`: drop the values that you have.
-- Time alone wakes no stream and no request with \`from\`: an expiry shows when \`wait\` is over. That of a lease or an area also shows with the next command for it.
+- Except for shared values, time alone wakes no stream and no request with \`from\`: an expiry shows when \`wait\` is over. That of a lease or an area also shows with the next command for it.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
 - For shared values, the default of \`?group\` is \`shared\`.
 - A field with \`?\` may be absent. In a body, \`null\` does not stand for absent.
@@ -63,7 +63,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
   it: wait for the first event.
 - **Spaces.** In a path, \`+\` is a plus. Java's \`URLEncoder\`, PHP's \`urlencode\` and Ruby's \`encode_www_form_component\` write it for a
   space, so they name another lock than other clients do. Replace it with \`%20\`.
-- **Requests without a body.** Ruby, PowerShell, PHP's curl and BusyBox's wget may call them a form, and get 415. Send
+- **Requests without a body.** Ruby, PowerShell, PHP's curl and BusyBox's wget may send them with a form's content type, and get 415. Send
   \`Content-Type: application/json\` there, too.
 - **\`Accept\`.** You get a stream if it names \`text/event-stream\` at all. If a generated client lists every type, set it to
   \`application/json\`. Otherwise the call never returns, and keeps its lock.

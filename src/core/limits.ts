@@ -12,7 +12,7 @@ const declared = {
   entryBytesMax: 1_048_576, // 1 MiB
   /** wire: Commands in one call of `propose`. A longer batch is proposed in several turns; a frame with more is malformed. */
   batchEntriesMax: 4096,
-  /** wire: Bytes in one call of `propose`, and in one run of entries. */
+  /** wire: Bytes in one call of `propose`, in one run of entries, and in an HTTP body (more: `TOO_LARGE`). */
   batchBytesMax: 1_048_576, // 1 MiB
   /** agent: Proposed but uncommitted bytes in one group, at its leader, and as many that wait to be proposed. It refuses more; clients retry until their timeout, then `OVERLOADED`. */
   uncommittedBytesMax: 33_554_432, // 32 MiB
@@ -54,7 +54,7 @@ const declared = {
   checkpointSequencesMax: 64,
   /** Checkpoints from one snapshot to the next, however few bytes their entries have. At most as many stay in the journal before the newest snapshot. */
   snapshotCheckpointsMax: 1024,
-  /** Batches that a primary has in flight. All members need the same value, because the next primary pads that far (B32). */
+  /** state: Batches that a PBFT primary has in flight. The next primary pads the log that far. */
   inFlightBatchesMax: 8,
   /** wire: Requests in one batch. A batch with more is malformed. */
   requestsPerBatchMax: 256,
@@ -140,7 +140,7 @@ const declared = {
   watchHistoryBytesMax: 8_388_608, // 8 MiB
   /** state: The name of a lease, gate or queue, or of a claim on one. Longer: `BAD_OPTION`. */
   nameBytesMax: 255,
-  /** agent: Leases, gates or tasks in one answer; fewer if they exceed `mapRangeBytesMax`. The rest follow in the next page. */
+  /** agent: Leases, gates or tasks in one answer; fewer if they exceed `mapRangeBytesMax`. The rest follow in the next page, except with `queues.blocked`. */
   tableRowsPerReplyMax: 1_000,
   /** state: Time to live of a lease or a task's claim, and a task's delay: a day. Longer: `BAD_OPTION`. */
   leaseMsMax: 86_400_000,
@@ -150,7 +150,7 @@ const declared = {
   leaseWaitersMax: 10_000,
   /** state: Places in line that one command renews. Clients send several commands for more. */
   leaseClaimsPerStayMax: 256,
-  /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. Expired ones count until requests for other leases have swept them, two each. */
+  /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. Expired ones count until removed: each request for a new lease checks up to two. */
   leasesMax: 100_000,
   /** state: Gates and rules in one state, finished gates included; an unfinished one counts twice. More: `REJECTED`, until some are deleted (`gates.forget`). */
   gatesMax: 1_000_000,
@@ -200,11 +200,11 @@ const declared = {
   motionVotersMax: 1000,
   /** state: Choices of one motion. More: `BAD_OPTION`. */
   motionChoicesMax: 100,
-  /** state: The question of a motion, and the reason for a ballot. Longer: `REJECTED`. `get` and `list` leave out the ballots of a motion that exceeds `replyBytesMax`. */
+  /** state: The question of a motion, and the reason for a ballot. Longer: `BAD_OPTION`; for a reason, `REJECTED`. `get` and `list` leave out the ballots of a motion that exceeds `replyBytesMax`. */
   motionTextBytesMax: 4096, // 4 KiB
   /** state: How long a motion may be open: 30 days. Longer: `BAD_OPTION`. */
   motionMsMax: 2_592_000_000,
-  /** state: Rows of all queues in one state: three per task, and one more for its key, its worker and each task that it waits for. A queue takes one; after its last worker has died, until queues are listed. More: `REJECTED`. */
+  /** state: Rows of all queues in one state: three per task, and one more for its key, its worker and each task that it waits for. Each queue takes one; an abandoned one keeps it until queues are listed. More: `REJECTED`. */
   queueRowsMax: 1_000_000,
   /** state: Idle workers of one queue that are told of new tasks. Others ask every ten seconds. */
   queueWaitersMax: 100,
@@ -224,7 +224,7 @@ const declared = {
   jsonValuesMax: 1_000_000,
   /** state: Characters of all strings in one value together. More: `TOO_LARGE`. An engine can't build a string beyond some size. */
   jsonCharactersMax: 16_777_216,
-  /** state: The message of an error that a state machine threw. The rest is cut off. */
+  /** state: A state machine's error message, or the reason for giving back a task: the rest is cut off. A longer reason for refusing a gate or revoking a statement is `REJECTED`. */
   rejectionCharactersMax: 300,
   /** state: Kinds of state in one group whose rules the log can name. A group with more keeps its current rules. */
   kindsOfStateMax: 1024,
@@ -284,7 +284,7 @@ const declared = {
   clientRequestsMax: 16_384,
   /** agent: Reads and orders that a connection may have beyond `clientRequestsMax`, so that its watches can't block them. More are refused as overloaded. */
   clientExtraRequestsMax: 1024,
-  /** agent: Clients of one agent. It turns a further one away with `OVERLOADED`, and the client tries the next agent. */
+  /** agent: Clients of one agent, and as many again over HTTP. It turns a further one away with `OVERLOADED`, and the client tries the next agent. */
   clientConnectionsMax: 1024,
   /** Connections that have not completed the handshake. One more closes the oldest. A pool may open all its connections before it uses one. */
   strangersMax: 1024,
@@ -316,7 +316,7 @@ const declared = {
   syncMsMax: 1000,
   /** Answers that wait for one client. With more, we stop reading its commands. */
   clientUnreadBytesMax: 1_048_576, // 1 MiB
-  /** agent: A client that reads no answer for this long is disconnected, if 1 MiB of answers is waiting. */
+  /** agent: A client that reads no answer for this long is disconnected, if 1 MiB of answers is waiting; over HTTP, if any is (streams: after 30 s). */
   clientUnreadMsMax: 60_000,
   /** agent: Bodies of HTTP requests that are still arriving, together. More: those over 64 KiB get 429. */
   httpBodiesBytesMax: 67_108_864, // 64 MiB
@@ -344,7 +344,7 @@ const declared = {
   datagramBytesMax: 1400,
   /** The part of a datagram for membership updates. The rest is for the message that carries them. */
   newsBytesMax: 1272,
-  /** wire: A member's metadata, besides its name and address. More: `TOO_LARGE`. */
+  /** wire: A member's metadata: 506 bytes of tags, and 6 of versions. More: `TOO_LARGE`. */
   metadataBytesMax: 512,
   /** agent: Members that one agent knows, dead ones included. More are ignored until some are forgotten. */
   fleetMembersMax: 100_000,

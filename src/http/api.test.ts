@@ -198,16 +198,15 @@ test("a body is stored without loss, or refused", async () => {
   expect(await agent.ask("GET", "/v1/map/name")).toMatchObject({ value: "Zoë" });
 });
 
-test.each(["/v1/map", "/v1/decisions", "/v1/shared"])(
-  "a long poll of %s ends when its time is over, also after a garbage collection",
-  async (path) => {
-    const { next } = await agent.ask("GET", path);
-    const collecting = setInterval(collectGarbage, 150);
-    onTestFinished(() => clearInterval(collecting));
-    const from = encodeURIComponent(String(next));
+test("long polls end when their time is over, also after a garbage collection", async () => {
+  const collecting = setInterval(collectGarbage, 150);
+  onTestFinished(() => clearInterval(collecting));
+  const poll = async (path: string): Promise<void> => {
+    const from = encodeURIComponent(String((await agent.ask("GET", path))["next"]));
     expect(await agent.ask("GET", `${path}?from=${from}&wait=500ms`)).toHaveProperty("next");
-  },
-);
+  };
+  await Promise.all(["/v1/map", "/v1/decisions", "/v1/shared"].map(poll));
+});
 
 test.each([
   ["/v1/leases/left", undefined],

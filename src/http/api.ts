@@ -104,7 +104,7 @@ export async function answer(
     if (isStream) {
       const progress = new ProgressSender(response, shortIdOf(agent.cluster));
       const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
-      const resumed = await checkedEvents(events, used, lastEvent, call);
+      const resumed = await checkedEvents(events, used, (query as { from?: unknown }).from, call);
       await sendEvents(response, resumed, signal, progress, () => used && checkMember(agent, used.hub));
     } else {
       const result = await route.run(call);
@@ -125,18 +125,18 @@ export async function answer(
  */
 async function checkResumed(
   group: CallerGroup | undefined,
-  lastEvent: unknown,
+  from: unknown,
   timeoutMs = ordinaryCall.timeoutMs,
 ): Promise<boolean> {
   if (group === undefined) return true;
   const { hub } = group;
-  const isBeyond = (): boolean => Number.parseInt(String(lastEvent), 10) > hub.appliedIndex + 1;
+  const isBeyond = (): boolean => Number(from) > hub.appliedIndex + 1;
   if (!isBeyond()) return true;
   if (!(await hub.catchesUp(timeoutMs))) return false;
   if (!isBeyond()) return true;
   throw badOption(
-    `Last-Event-ID is beyond this group's log, which ends at ${hub.appliedIndex}.`,
-    "Read the state anew, and start a stream without it.",
+    `The stream would begin at ${Number(from)}, beyond this group's log, which ends at ${hub.appliedIndex}.`,
+    "Read the state anew, and start a stream without Last-Event-ID or `from`.",
   );
 }
 
@@ -144,12 +144,12 @@ async function checkResumed(
 async function checkedEvents(
   events: AsyncIterable<Event>,
   group: CallerGroup | undefined,
-  lastEvent: unknown,
+  from: unknown,
   { timeoutMs, signal }: Request,
 ): Promise<AsyncIterable<Event>> {
-  if (await checkResumed(group, lastEvent, timeoutMs)) return events;
+  if (await checkResumed(group, from, timeoutMs)) return events;
   return (async function* () {
-    while (!(await checkResumed(group, lastEvent))) await sleep(checkAgainMs, undefined, { signal });
+    while (!(await checkResumed(group, from))) await sleep(checkAgainMs, undefined, { signal });
     yield* events;
   })();
 }

@@ -94,7 +94,7 @@ export const areaRoutes: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/areas",
-    does: "Acquires all of these areas or none. Repeat with the same claim, and the areas in the same order, to renew; a new token means that they were lost in between. A stream renews them until the client disconnects. Areas under one ?as= never conflict. Give it with a token, too: otherwise each claim counts as another client.",
+    does: "Acquires all of these areas or none. Repeat with the same claim, and the areas in the same order, to renew; a new token means that they were lost in between. A stream renews them until the client disconnects. Areas under one ?as= never conflict. Without it, each claim counts as another client, even with an access token.",
     ignoresKey: true,
     query: claiming,
     body: wanted,

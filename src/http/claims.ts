@@ -35,7 +35,7 @@ export const claiming: {
     "30s",
     "Time to live, counted from the last renewal.",
   ),
-  wait: optional(timeOrNone, "How long to wait until it is free. Default: not at all"),
+  wait: optional(timeOrNone, "How long to wait if it can't be had at once. Default: not at all"),
 };
 
 /** How long the group keeps a place in line for a client that does not ask again. */

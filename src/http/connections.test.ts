@@ -10,7 +10,7 @@ import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 const health = "GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n";
 const longPoll = "GET /v1/map?from=1000000&wait=10m HTTP/1.1\r\nhost: localhost\r\n\r\n";
-const stream = longPoll.replace("\r\n", "\r\naccept: text/event-stream\r\n");
+const stream = longPoll.replace("from=1000000&", "").replace("\r\n", "\r\naccept: text/event-stream\r\n");
 
 /** What a bare client has read so far. */
 class Client {

@@ -119,8 +119,14 @@ test("queues", async () => {
   expect(await call("POST /v1/queues/{name}/renew", ["mail"], held)).toMatchObject({ ttlMs: 30_000 });
   await call("POST /v1/queues/{name}/done", ["mail"], held);
   const second = await take();
-  await call("POST /v1/queues/{name}/back", ["mail"], { id: second.id, token: second.token });
-  expect(await call("GET /v1/queues/{name}/dead", ["mail"])).toMatchObject({ tasks: [{ value: 2 }] });
+  await call("POST /v1/queues/{name}/back", ["mail"], {
+    id: second.id,
+    token: second.token,
+    reason: "x".repeat(1000),
+  });
+  expect(await call("GET /v1/queues/{name}/dead", ["mail"])).toMatchObject({
+    tasks: [{ value: 2, reason: "x".repeat(300) }],
+  });
   const { id } = await call("POST /v1/queues/{name}/retry", ["mail"], { id: second.id });
   const third = await take();
   await call("POST /v1/queues/{name}/back", ["mail"], { id, token: third.token });

@@ -229,7 +229,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/withdraw",
-    does: "Reports that the action certainly did not run under this claim, so that another client may run it. Never use the claim again: after an outage, the agent delivers this late.",
+    does: "Reports that the action certainly did not run under this claim, so that another client may run it. Never use the claim again: after an outage, this request may take effect late.",
     query: { claim },
     answer: v.object({ name: v.string(), withdrawn: v.boolean() }),
     run: async (request) => {

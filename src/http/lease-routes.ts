@@ -156,7 +156,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/leases/{name}",
-    does: "Returns a lease's holders and its number of waiters, or streams changes of holders. An expiry shows only with the next command: to wait for the lease, PUT with ?wait.",
+    does: "Returns a lease's holders and its number of waiters, or streams changes of holders. A stream shows an expiry only with the next command: to wait for the lease, PUT with ?wait.",
     query: { ...reading, ...waiting },
     answer: v.object({ ...lease, next }),
     run: async (request) => {

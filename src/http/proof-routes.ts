@@ -83,7 +83,7 @@ export const proofRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/gates/{name}/receipt",
     state: "gates",
-    does: "Returns a certificate of an action that has run: who approved which arguments, and the result.",
+    does: "Returns a certificate of an approved action that has run: who approved which arguments, and the result.",
     query: reading,
     answer: envelope,
     run: async (request) => {

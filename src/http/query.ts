@@ -81,7 +81,7 @@ export const common: {
   timeout: optional(v.pipe(time, atMostADay), "How long to wait for the group's answer. Default: 5s"),
   cluster: optional(
     v.pipe(v.string(), v.regex(clusterIdPattern, "Give the id that /v1/status shows")),
-    "The id of your cluster, from /v1/status. Another cluster, such as a restored one, does nothing and answers 410.",
+    "The id of your cluster, from /v1/status. An agent of another cluster, such as a restored one, refuses with 410.",
   ),
 };
 
@@ -91,7 +91,7 @@ export const waiting: {
   readonly wait: QueryParameter<number>;
 } = {
   from: v.pipe(
-    optional(whole, "Wait for a change since the response that had this `next`."),
+    optional(whole, "Continue from the response that had this `next`, and wait for a change."),
     // It also takes an event's id. `queryOf` checks and removes its mark.
     v.metadata({ pattern: "^\\d+(-[\\da-f]{8})?$" }),
   ),

@@ -3,6 +3,7 @@ import { createHash, randomUUID } from "node:crypto";
 import * as v from "valibot";
 
 import type { QuorateError } from "../core/errors.ts";
+import { limits } from "../core/limits.ts";
 import { abortedError, asUnknownOutcome, hasUnknownOutcome } from "../faces/call.ts";
 import { type CheckedCall, ordinaryCall, undoingCall } from "../faces/options.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
@@ -212,7 +213,10 @@ export const queueRoutes: readonly Route[] = [
         word === "back"
           ? v.strictObject({
               ...heldTask.entries,
-              reason: v.optional(v.string(), "It was given back."),
+              reason: v.optional(
+                v.pipe(v.string(), v.description(`Cut to ${limits.rejectionCharactersMax} characters.`)),
+                "It was given back.",
+              ),
               delayMs: v.optional(
                 v.pipe(v.number(), v.description("How long to wait before the next attempt.")),
                 0,
@@ -230,7 +234,8 @@ export const queueRoutes: readonly Route[] = [
         const table = request.group().queues;
         const name = table.named(request.path.name);
         const details = command === "extend" ? { ttlMs: request.query.ttl } : {};
-        const argument = { name, ...request.body, ...details };
+        const argument: { name: string; reason?: string } = { name, ...request.body, ...details };
+        if (argument.reason) argument.reason = argument.reason.slice(0, limits.rejectionCharactersMax);
         const { answer } = await table.command<HeldAnswer>(command, argument, checkedCall(request));
         if (answer.kind === "held")
           return { name, id: request.body.id, token: request.body.token, ...details };

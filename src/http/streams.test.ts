@@ -158,6 +158,8 @@ test("a client that reconnects with an id beyond the log is refused, rather than
     status: 400,
     code: "BAD_OPTION",
   });
+  const byQuery = await agent.ask("GET", "/v1/map?from=1000000", undefined, { accept: headers.accept });
+  expect(byQuery).toMatchObject({ status: 400, code: "BAD_OPTION" });
 });
 
 test("the id of another cluster is refused, even if this log has reached its index", async () => {
