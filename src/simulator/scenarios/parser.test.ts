@@ -38,6 +38,7 @@ describe("an error in a scenario", () => {
     ["wait 5toString", '6: expected a time such as 200ms, 5s or 2min, but this is "5toString"'],
     ["  wait", "7: expected a time such as 200ms, 5s or 2min, but the line ends here"],
     ["cut a1", '7: expected "->" or "<->", but the line ends here'],
+    [`put color ${"x".repeat(33_000)}`, "1: a line may have up to 32 kB"],
     ["put color", '10: expected a value, or "nothing", but the line ends here'],
     ["partition {a1,a2 | a3", '18: expected "," or "}", but this is "|"'],
     ["expect leadr a1", '8: expected a condition, but this is "leadr". Did you mean "leader AGENT"?'],

@@ -1,4 +1,5 @@
 /** Splits a line of a scenario into words and signs. */
+import { utf8Length } from "../../core/index.ts";
 
 export interface Word {
   readonly text: string;
@@ -24,11 +25,15 @@ export interface SourcePosition {
   readonly line: number;
 }
 
+/** A `put` must fit into one block of a simulated journal. */
+const lineBytesMax = 32_000;
 const pieces = /\s+|#.*|"([^"]*)"|<->|->|[{}|,=:]|(?:(?!<?->)[^\s{}|,=:"#])+/y;
 const sign = /^(?:<->|->|[{}|,=:])$/;
 
 /** The words of a line, without its comment. */
 export function wordsOf(line: string, place: SourcePosition): readonly Word[] {
+  if (utf8Length(JSON.stringify(line)) > lineBytesMax)
+    throw new ScenarioError(place, 1, "a line may have up to 32 kB");
   const words: Word[] = [];
   pieces.lastIndex = 0;
   while (pieces.lastIndex < line.length) {
