@@ -10,7 +10,8 @@ try {
   console.log("decided:", await main.propose({ say: "hello" }));
 } catch (error) {
   if (!(error instanceof QuorateError)) throw error;
-  console.log(`${error.message} ${error.hint}`);
+  console.error(`${error.message} ${error.hint}`);
+  process.exitCode = 1;
 } finally {
   await host?.close();
 }

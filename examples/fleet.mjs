@@ -1,5 +1,5 @@
 // Who is there, and how loaded: a fleet of agents that gossip, without a leader. All of them in this process; elsewhere it is
-// `agent.group("load", { mechanism: "gossip" })`, on agents that know one address of another.
+// `agent.group("load", { mechanism: "gossip" })`, on agents that each know one seed address.
 import { counters, createConsensus } from "quorate";
 
 const others = Array.from({ length: 49 }, (_, at) => `agent_${at + 2}`);

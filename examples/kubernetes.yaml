@@ -50,6 +50,7 @@ spec:
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
+          # With three nodes or more, use DoNotSchedule: two agents on one node lose the quorum with it.
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:

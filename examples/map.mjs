@@ -10,10 +10,16 @@ const changes = planner.peer("auditor").state.budget.watch("team/");
 const version = await planner.state.budget.put("team/research", 1000);
 console.log(await planner.state.budget.cas("team/research", version, 800)); // swapped
 console.log(await buyer.state.budget.cas("team/research", version, 500)); // conflict: says what is there
-const sales = await buyer.state.budget.put("team/sales", 300);
+await buyer.state.budget.put("team/sales", 300);
 console.log(await buyer.state.budget.range({ prefix: "team/" }));
-// Both keys change, or neither: only if nobody has touched what is to go.
-const merge = { compare: { "team/sales": sales }, put: { "team/research": 1100 }, delete: ["team/sales"] };
+const research = await buyer.state.budget.get("team/research");
+const sales = await buyer.state.budget.get("team/sales");
+// Both keys change, or neither. Compare every key that you have read, or you may overwrite a newer value.
+const merge = {
+  compare: { "team/research": research?.version ?? 0, "team/sales": sales?.version ?? 0 },
+  put: { "team/research": Number(research?.value) + Number(sales?.value) },
+  delete: ["team/sales"],
+};
 console.log(await buyer.state.budget.transact(merge)); // done
 
 let seen = 0;

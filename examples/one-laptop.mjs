@@ -11,7 +11,7 @@ import { connect } from "quorate";
 
 const tasks = 300;
 
-// A file can't refuse a writer that was stopped and comes late. So it has the lease's token in its name, and the highest counts.
+// A file can't check a fencing token. So it has the lease's token in its name, and the highest counts.
 const reports = () => readdirSync(".").filter((name) => name.startsWith("report-"));
 /** @type {(text: string, token: number) => void} */
 const writeReport = (text, token) => writeFileSync(`report-${String(token).padStart(16, "0")}`, text);
@@ -66,11 +66,13 @@ if (process.argv[2] === "worker") {
   await quorate("up", "--detach");
   const agents = await connect();
   const { queues } = agents.group().state;
-  for (let number = 1; number <= tasks; number++) void queues.enqueue("squares", number);
-  for (const name of ["ann", "bob", "cyd", "dan", "eve"])
-    children.push(
-      spawn(process.execPath, [fileURLToPath(import.meta.url), "worker", name], { stdio: "inherit" }),
-    );
+  await Promise.all(Array.from({ length: tasks }, async (_, at) => queues.enqueue("squares", at + 1)));
+  for (const name of ["ann", "bob", "cyd", "dan", "eve"]) {
+    const child = spawn(process.execPath, [fileURLToPath(import.meta.url), "worker", name], {
+      stdio: "inherit",
+    });
+    children.push(child.on("exit", (code) => code && process.exit(1)));
+  }
 
   await quorate("members", "add", "agent_2", "agent_3");
   await quorate("down", "agent_1");

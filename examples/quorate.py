@@ -38,7 +38,7 @@ class QuorateError(Exception):
 class NothingDone(Exception):
     """Raise it from the action of `once` if certainly nothing was done, a new one each time. The next caller may then run the action."""
 
-    # It frees only the first gate that it passes: an action around that gate may have done something before.
+    # It releases only the innermost gate: an action around that gate may have done something before.
     _isSpent = False
 
 
@@ -64,7 +64,7 @@ class Quorate:
         return next(self.watch(key))
 
     def watch(self, key: str) -> Iterator[Any]:
-        """The value, and again after each change."""
+        """Yields the value, then the latest one after changes. It may skip some."""
         query, version = {}, -1
         while True:
             try:
@@ -84,7 +84,7 @@ class Quorate:
 
     @contextmanager
     def lock(self, name: str, wait: float = DAY, ttl: float = 30) -> Iterator[Lease]:
-        """Only one process at a time is in the block. Raises at its end if the lock was lost meanwhile."""
+        """Holds the lock during the block, and raises at its end if it was lost. A paused process may lose it: see `Lease.token`."""
         path, claim, pid = f"/v1/leases/{quote(name)}", uuid.uuid4().hex, os.getpid()
         try:
             with self._held(wait, ttl, "PUT", path, claim=claim) as (_, lease):
@@ -92,7 +92,7 @@ class Quorate:
                 lease.check()
         finally:
             answer = self._give_back(pid, "DELETE", path, claim=claim)
-        # It was gone before its time was over, so somebody has evicted it since the last renewal.
+        # The lock ended before its TTL, so somebody has evicted it since the last renewal.
         if answer and not answer["released"] and _now() < lease._until:
             raise _lost()
 
@@ -109,7 +109,7 @@ class Quorate:
             with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, **asking) as (begun, _):
                 return begun["receipt"] if begun["kind"] == "alreadyRan" else self._finish(path, claim, action(args))
         except BaseException as error:
-            # Without an answer, the gate may be ours all the same. It would go into doubt.
+            # Without an answer, we may hold the gate. Withdraw, or it will be in doubt.
             isUnanswered = begun is None and getattr(error, "outcome", "unknown") == "unknown"
             isIdle = isinstance(error, NothingDone) and not error._isSpent
             if isIdle:
@@ -137,7 +137,7 @@ class Quorate:
                 if error.code not in OUTAGES or _now() >= until:
                     detail, hint = "The action has run, but its receipt may not be stored.", "See `quorate gates`."
                     if error.code == "CONFLICT":
-                        detail, hint = "The action has run, but somebody has settled that it did not, or has replaced the cluster.", "It may have run twice."
+                        detail, hint = "The action has run, but somebody has resolved the gate as not run, or has replaced the cluster.", "It may have run twice."
                     raise QuorateError(error.code, detail, hint, "unknown", {"receipt": receipt}) from error
                 time.sleep(0.5)
 
@@ -147,7 +147,7 @@ class Quorate:
 
     @contextmanager
     def take(self, queue: str, wait: float = DAY) -> Iterator[Any]:
-        """The next task; None if none came. Done when the block ends, and tried again later if that raises."""
+        """The next task; None if none came. Done when the block ends, and tried again if that raises or is paused too long."""
         path, claim, until = f"/v1/queues/{quote(queue, safe='')}", uuid.uuid4().hex, _now() + wait
         while not (task := self.ask("POST", f"{path}/take", claim=claim, wait=_span(until))["task"]):
             if _now() >= until:
@@ -180,7 +180,7 @@ class Quorate:
         """Repeats the request until it is granted, and then in a thread, which renews what it was granted. `renewal`: another path for that."""
         query["ttl"], until = f"{ttl}s", _now() + wait
         while True:
-            # A gate's first refusal names its cluster, so we ask for that at once. A restored cluster may lack the rule or the run.
+            # Send a gate's first request without waiting: its refusal names the cluster. A restored cluster may lack the rule or the run.
             asked, waits = _now(), wait and query.get("corrects") != "true"
             try:
                 answer = self.ask(*request, **query, **({"wait": _span(until)} if waits else {}))
@@ -215,7 +215,7 @@ class Quorate:
         """Any request of /v1/openapi.json. Goes to the next agent if one is gone, or silent for `seconds`."""
         headers = {"Idempotency-Key": uuid.uuid4().hex, "Content-Type": "application/json", **self._proof}
         try:
-            # Escapes would double the size of most scripts' letters. Only lone surrogates need them.
+            # Escapes would double the size of most non-ASCII text. Only lone surrogates need them.
             content = None if body is ... else json.dumps(body, allow_nan=False, ensure_ascii=False).encode(errors="backslashreplace")
         except (TypeError, ValueError) as error:
             raise QuorateError("BAD_VALUE", f"{error}.", "Give a value that JSON can hold.", "notDone") from error
@@ -282,7 +282,7 @@ class Lease:
         self._thread.join()
 
     def _keep(self) -> None:
-        """Goes on once the time is over, since the block may still work. After a sleep, the agents still have the claim."""
+        """Keeps renewing after the local deadline, since the block may still work. After a sleep, the agents still have the claim."""
         while not self._ended.wait(self._ttl / 3) and self._until:
             asked = _now()
             try:
@@ -369,7 +369,7 @@ def _lost() -> QuorateError:
 
 
 def _now() -> float:
-    """Goes on while the machine sleeps, as the time of a lock does."""
+    """A monotonic clock that counts the time for which the machine sleeps, as a TTL does."""
     clock = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", None))
     return time.monotonic() if clock is None else time.clock_gettime(clock)
 

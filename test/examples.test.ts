@@ -58,11 +58,15 @@ describe("examples run as they are", () => {
     ["map.mjs", "conflict"],
     ["own-machine.mjs", "owners"],
     ["members.mjs", "b reads v42"],
-    ["connect.mjs", "There is no .quorate folder"],
   ])("%s", async (name, says) => {
     const ended = await run(name);
     expect(ended.output).toContain(says);
     expect(ended.code).toBe(0);
+  });
+
+  test("connect.mjs fails without agents, and says why", async () => {
+    const ended = await run("connect.mjs");
+    expect([ended.code, ended.output]).toEqual([1, expect.stringContaining("There is no .quorate folder")]);
   });
 
   test("require() of the package works", () => {

@@ -55,7 +55,7 @@ const first = await start("claude-1");
 await sleep(1000);
 const others = await Promise.all(["claude-2", "claude-3", "codex-1"].map(start));
 first.kill("SIGKILL");
-console.log(`✖ kill -9 ${first.pid}: claude-1, in the middle of its task`);
+console.log(`✖ kill -9 ${first.pid}: claude-1, after it has claimed its task`);
 
 for (let left = tasks.length; left > 0; await sleep(100)) {
   const { ready, claimed, delayed } = await queues.get("tasks");
@@ -69,8 +69,8 @@ const checks = {
   [`each of the ${tasks.length} tasks has one commit`]: tasks.every(
     ({ what }) => commits.filter((line) => line === what).length === 1,
   ),
-  "no edit has overwritten another": tasks.every(({ file, what }) =>
-    readFileSync(file, "utf8").includes(`// ${what}\n`),
+  "no edit was lost, or made twice": tasks.every(
+    ({ file, what }) => readFileSync(file, "utf8").split(`// ${what}\n`).length === 2,
   ),
 };
 for (const [claim, holds] of Object.entries(checks))

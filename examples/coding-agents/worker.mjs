@@ -21,7 +21,7 @@ if (task !== undefined) {
 }
 for (const { holder, intent, areas: where, sinceMs } of first.kind === "busy" ? first.inTheWay : [])
   say(
-    `${holder} is ${intent} in ${where.join(", ")} since ${Math.round((Date.now() - sinceMs) / 1000)} s; I take other work.`,
+    `${holder} is ${intent} in ${where.join(", ")} since ${Math.round((Date.now() - sinceMs) / 1000)} s; I go on with the queue.`,
   );
 
 await queues.work(
@@ -33,10 +33,15 @@ await queues.work(
       // Without the area, another agent would write in between, and its line would be lost.
       const before = readFileSync(file, "utf8");
       await sleep(100);
-      writeFileSync(file, `${before}// ${what}\n`);
+      // A file can't check a fencing token. This check only narrows the window for a paused process.
+      area.signal.throwIfAborted();
+      // A task may run twice, so each step does nothing if it is already done.
+      if (!before.includes(`// ${what}\n`)) writeFileSync(file, `${before}// ${what}\n`);
       const lock = await leases.acquire("commit", { ttlMs });
       try {
-        execFileSync("git", ["commit", "-q", "-m", what, file]);
+        lock.signal.throwIfAborted();
+        if (execFileSync("git", ["status", "--short", file]).length > 0)
+          execFileSync("git", ["commit", "-q", "-m", what, file]);
       } finally {
         // A lease renews itself while its process lives, also after an error.
         await lock.release();
@@ -44,7 +49,7 @@ await queues.work(
     } finally {
       await area.release();
     }
-    say(`${what}: committed${attempt > 1 ? ", in place of the agent that was killed" : ""}.`);
+    say(`${what}: committed${attempt > 1 ? ` at attempt ${attempt}` : ""}.`);
   },
   { ttlMs },
 );

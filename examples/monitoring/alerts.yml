@@ -75,7 +75,7 @@ groups:
       - alert: QuorateKeysEnd
         expr: quorate_keys_end_timestamp_seconds - time() < 14 * 86400
         annotations:
-          summary: "The TLS keys of {{ $labels.instance }} end within two weeks. Then it gets no new connections."
+          summary: "The TLS keys of {{ $labels.instance }} expire within two weeks. Then it gets no new connections."
       - alert: QuorateBackupOld
         expr: |
           group by (job, group) (quorate_group_info{mechanism!="pbft"}) unless on (job, group)

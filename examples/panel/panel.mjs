@@ -65,7 +65,7 @@ async function answer(name, prompt) {
   try {
     return (await models.get(name).completion({ prompt, n_predict: 3, temperature: 0, top_k: 1 })).text;
   } catch (error) {
-    // The library may take a model for busy that has answered. To load it again takes a few milliseconds.
+    // The library may report a model as busy after it has answered. To load it again takes a few milliseconds.
     if (!/in progress/.test(error.message)) throw error;
     await load(name);
     return answer(name, prompt);

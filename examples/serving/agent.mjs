@@ -1,7 +1,8 @@
 // One inference agent as a process. It tells its parent what it does, or prints that.
-// node agent.mjs --id a --data ./a --cluster ID --members a,b,c --listen 127.0.0.1:7401 --join 127.0.0.1:7402 --port 8001
-import { existsSync, readFileSync, statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+// All agents must run on one machine, because they forward requests to 127.0.0.1.
+// node agent.mjs --init --id a --data ./a --cluster ID --members a,b,c --listen 127.0.0.1:7401 --join 127.0.0.1:7402 --port 8001
+import { readFileSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { Agent } from "quorate";
@@ -16,7 +17,7 @@ const { values } = parseArgs({
     cluster: { type: "string" },
     members: { type: "string" },
     listen: { type: "string", default: "127.0.0.1:0" },
-    advertise: { type: "string" },
+    init: { type: "boolean", default: false },
     join: { type: "string", multiple: true, default: [] },
     port: { type: "string", default: "0" },
     bytes: { type: "string", default: "4000000" },
@@ -35,12 +36,12 @@ const models = listed.map((model) => {
 });
 if (models.some(({ file }) => file !== undefined)) await loadLibrary();
 
-if (!existsSync(join(dataDir, "identity.json"))) Agent.init({ id, dataDir, cluster });
+// Only at the first start: an agent that has lost its folder must not come back under its old name.
+if (values.init) Agent.init({ id, dataDir, cluster });
 const agent = await Agent.start({
   id,
   dataDir,
   listen,
-  advertise: values.advertise,
   join: values.join,
   onFatal: (error) => {
     throw error;

@@ -22,7 +22,7 @@ export async function startFleet(ids, tell, flags = []) {
 
   /** @param {string} id @param {readonly string[]} more @returns {Promise<Started>} */
   async function start(id, more) {
-    const words = ["--id", id, "--data", join(folder, id), ...common, ...more];
+    const words = ["--init", "--id", id, "--data", join(folder, id), ...common, ...more];
     const child = fork(new URL("agent.mjs", import.meta.url), words, {
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });

@@ -111,7 +111,7 @@ async function serve({ id, loader }, model, request, response) {
 
 /** @param {Incoming} request @returns {Promise<Buffer>} */
 async function readBody(request) {
-  // A web page of another origin can't send this type without asking.
+  // A web page of another origin needs a CORS preflight to send this type.
   if (!/^application\/json\b/i.test(request.headers["content-type"] ?? ""))
     throw new Refusal(415, "not_json", "Send Content-Type: application/json.");
   /** @type {Buffer[]} */

@@ -66,7 +66,7 @@ export async function loadLlama(model) {
     try {
       await (model.embeds ? embed : complete)(llama, model, request, response);
     } catch (error) {
-      // The library may take a model for busy that has answered. To load it again takes a few milliseconds.
+      // The library may report a model as busy after it has answered. To load it again takes a few milliseconds.
       if (!/in progress/.test(String(error))) throw error;
       // We leave the old one to the garbage collector, because its `release` would write to freed memory.
       llama = await open();
@@ -199,7 +199,7 @@ function samplingOf(body) {
   return {
     n_predict: Math.min(Math.floor(tokens), contextTokens),
     temperature: number("temperature", 1, 0, 2),
-    // The library still draws at a temperature of 0.
+    // The library still samples at a temperature of 0.
     ...(body["temperature"] === 0 && { top_k: 1 }),
     top_p: number("top_p", 1, 0, 1),
     seed: number("seed", -1, -most, most) | 0,

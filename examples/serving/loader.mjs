@@ -28,7 +28,7 @@ export class Loader {
     this.#parts = parts;
   }
 
-  /** Whether the group certainly still counts on what `state` says of this agent. */
+  /** Whether this agent's lease is certainly still valid. */
   get hasLease() {
     return performance.now() - this.#askedAtMs < leaseMs;
   }

@@ -16,7 +16,7 @@ const agents = await startFleet(["a", "b", "c", "d"], ({ agent, kind, model, tok
   if (kind === "loaded") holders.add(agent);
   if (kind === "unloaded") holders.delete(agent);
   if (kind === "voted")
-    console.log(`  the agents vote for ${replicas ?? "no change of the"} replicas of ${model}`);
+    console.log(`  the agents vote for ${replicas ?? "the present"} replicas of ${model}`);
   else if (kind !== "loading")
     console.log(`  ${agent} has ${kind} ${model} (token ${token})${why === undefined ? "" : `: ${why}`}`);
 });
@@ -75,6 +75,7 @@ async function scale() {
       await client(at).chat.completions.create({ ...verse, max_tokens: 40 });
   });
   await Promise.all(callers);
+  if (copies.get("kjv")?.size === 1) throw new Error("There is no second replica after 30 s.");
 }
 
 async function kill() {

@@ -90,7 +90,7 @@ function keepAgents(state, stays) {
   state.copies = state.copies.filter((copy) => state.agents.some(({ id }) => id === copy.agent));
 }
 
-/** One step towards the wanted number of copies. We never have two loads of one model at a time. @param {State} state @param {Model} model */
+/** One step towards the wanted number of copies. We assign one load of a model at a time. @param {State} state @param {Model} model */
 function place(state, { name, bytes, replicas }) {
   const copies = state.copies.filter(({ model }) => model === name);
   if (copies.some((copy) => copy.state !== "loaded")) return;
@@ -109,7 +109,7 @@ function place(state, { name, bytes, replicas }) {
   else if (copies.length === 0) makeRoom(state, open, bytes);
 }
 
-/** A model without a copy comes before another's second one. @param {State} state @param {Server[]} open @param {number} bytes */
+/** Evict a spare replica for a model that has none. @param {State} state @param {Server[]} open @param {number} bytes */
 function makeRoom(state, open, bytes) {
   if (state.copies.some((copy) => copy.state === "leaving")) return;
   const loaded = state.copies.filter((copy) => copy.state === "loaded");

@@ -55,7 +55,7 @@ export class Routing {
     target.avoidedUntilMs = performance.now() + avoidMs;
   }
 
-  /** An agent that hangs refuses no connection. Its lease ends sooner than gossip finds it dead, so we take that hint. @param {readonly string[]} living */
+  /** A hung agent still accepts connections. Its lease ends sooner than gossip finds it dead, so we take that hint. @param {readonly string[]} living */
   keepTo(living) {
     for (const target of this.#targets.values()) if (!living.includes(target.id)) this.#giveUp(target);
   }

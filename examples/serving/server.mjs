@@ -46,7 +46,7 @@ export async function startServer(options) {
   await once(http.listen(options.port, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (http.address()).port}`;
 
-  /** A call that finds no quorum is repeated in the next turn. A bad value stays bad, and other errors are bugs. @param {number} ms @param {() => Promise<void>} task */
+  /** Repeats a call that the group refuses or does not answer, unless its value is bad. Other errors are bugs. @param {number} ms @param {() => Promise<void>} task */
   async function every(ms, task) {
     while (!signal.aborted) {
       await task().catch((/** @type {unknown} */ error) => {

@@ -147,7 +147,7 @@ test(
     await using place = new Workplace();
     const { code, stdout } = await place.run(["tour", "agents"]);
     expect(stdout).toMatch(/claude-2: claude-1 is renaming login in src\/auth since \d+ s/);
-    expect(stdout).toContain("rename login: committed, in place of the agent that was killed");
+    expect(stdout).toContain("rename login: committed at attempt 2");
     expect(code).toBe(0);
   },
 );

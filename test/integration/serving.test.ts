@@ -65,7 +65,14 @@ test.runIf(hasRuntime)(
     ensureBuilt();
     const cwd = temporaryFolder();
     writeFileSync(join(cwd, "models.json"), "[]");
-    const words = [join(root, "examples/serving/agent.mjs"), "--models", "models.json", "--bytes", "8GB"];
+    const words = [
+      join(root, "examples/serving/agent.mjs"),
+      "--init",
+      "--models",
+      "models.json",
+      "--bytes",
+      "8GB",
+    ];
     const { status, stderr } = spawnSync(process.execPath, words, { cwd, encoding: "utf8", timeout: 20_000 });
     expect([status, stderr]).toEqual([1, expect.stringContaining("BAD_VALUE")]);
   },
