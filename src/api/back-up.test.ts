@@ -122,13 +122,14 @@ describe("a backup", { timeout: 60_000 }, () => {
         { addresses: [address] },
         { path, onProgress: (purpose, bytes) => purpose === "fetching" && told.push(bytes) },
       );
+      const decidedDuring = during.decided;
       during.stop = true;
       await load;
       expect(report.proven).toBe("state");
       expect(report.snapshot.index).toBeGreaterThanOrEqual(version);
       expect(told).toHaveLength(Math.ceil(report.snapshot.byteLength / limits.snapshotPieceBytesMax));
       expect(told.at(-1)).toBe(report.snapshot.byteLength);
-      expect(during.decided).toBeGreaterThan(0);
+      expect(decidedDuring).toBeGreaterThan(0);
     }
     expect(readdirSync(folder)).toHaveLength(3);
   });

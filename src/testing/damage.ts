@@ -31,5 +31,7 @@ export function flipped(bytes: Uint8Array, prng: Prng): Uint8Array {
 }
 
 export function noise(prng: Prng, byteLengthMax = 40): Uint8Array {
-  return Uint8Array.from({ length: prng.between(0, byteLengthMax) }, () => prng.between(0, 255));
+  const bytes = new Uint8Array(prng.between(0, byteLengthMax));
+  for (let at = 0; at < bytes.length; at++) bytes[at] = prng.between(0, 255);
+  return bytes;
 }

@@ -40,10 +40,6 @@ describe("our journal on a disk that loses what was not synced", () => {
   runJournalTests(test, { ...journalOn(losingDisk), seeds: 3 });
 });
 
-describe("our journal in memory", () => {
-  runJournalTests(test, { ...journalOn(memoryDisk), seeds: 1 });
-});
-
 describe("our journal in a folder", () => {
   runJournalTests(test, { ...journalOn(folder, checksum), seeds: 2 });
 });
@@ -62,7 +58,7 @@ class NullDisk extends MemoryDisk {
   }
 }
 
-describe("our journal on a disk that reports success as null", () => {
+describe("our journal in memory, on a disk that reports success as null", () => {
   const place = (): DiskPlace => {
     const disk = new NullDisk({ soon });
     return { open: () => disk, crash: () => {} };
