@@ -10,6 +10,17 @@ export interface LoadResult {
   readonly clientCpuPercent: number;
 }
 
+export interface Turn {
+  readonly callers: number;
+  readonly seconds: number;
+}
+
+/** Many callers and a single one run different code in a server, so we warm up both. A single caller needs seconds for that. */
+export const warmUps = [
+  { callers: 64, seconds: 10 },
+  { callers: 1, seconds: 5 },
+] as const;
+
 /** Latencies in milliseconds, in a typed array, so that recording one allocates no object. */
 class Latencies {
   #values = new Float64Array(1 << 16);
@@ -34,11 +45,11 @@ class Latencies {
 }
 
 /** Runs `callers` loops of `call(caller, request)` for `seconds`. The first call that fails ends them all, and we reject with its error. */
-export async function runClosedLoop(options: {
-  readonly callers: number;
-  readonly seconds: number;
-  readonly call: (caller: number, request: number) => Promise<unknown>;
-}): Promise<LoadResult> {
+export async function runClosedLoop(
+  options: Turn & {
+    readonly call: (caller: number, request: number) => Promise<unknown>;
+  },
+): Promise<LoadResult> {
   const latencies = new Latencies();
   let operations = 0;
   const errors: unknown[] = [];

@@ -19,16 +19,17 @@ export interface Turns {
   readonly repeats: number;
 }
 
-/** Measures each contender once. The order rotates with `repeat`, because each finds the disk still busy with its predecessor's writes. */
+/** Measures each contender once. The order rotates and reverses with `repeat`, because each finds the disk still busy with its predecessor's writes. */
 export async function measureRound<Name extends string, One, Result>(
   repeat: number,
   all: Readonly<Record<Name, One>>,
   measure: (one: One, name: Name) => Promise<Result>,
 ): Promise<Record<Name, Result>> {
   const names = Object.keys(all) as Name[];
+  if (repeat % 2 === 1) names.reverse();
   const results = {} as Record<Name, Result>;
   for (const at of names.keys()) {
-    const name = names[(at + repeat) % names.length]!;
+    const name = names[(at + Math.floor(repeat / 2)) % names.length]!;
     results[name] = await measure(all[name], name);
   }
   return results;
@@ -46,19 +47,22 @@ export async function contender(
 ): Promise<Contender> {
   const start = { quorate: startQuorate, etcd: async () => startEtcd(folder), redis: startRedis }[kind];
   const servers = await start(folder, options);
-  const endpoints = await endpointsOf(servers);
+  const endpoints = await endpointsOf(servers).catch(async (error: unknown) => {
+    await servers.stop();
+    throw error;
+  });
   const keys = "keys" in servers ? servers.keys : undefined;
   const load = startLoad();
   return {
     measure: async (workload, callers, seconds) => {
       const request = { target: { kind, endpoints, keys }, workload, callers, seconds };
+      // The first turn of a workload warms up, which must not count in its CPU time.
+      await load.run({ ...request, seconds: 0 });
       const { result, cpuPercents, residentMegabytes } = await costDuring(servers.pids, () =>
         load.run(request),
       );
       if (String(await endpointsOf(servers)) !== String(endpoints))
-        process.emitWarning(
-          "etcd has elected another leader, so its calls take an extra hop. Measure again.",
-        );
+        throw new Error("etcd has elected another leader, so its calls take an extra hop. Measure again.");
       return {
         ...result,
         cpuPercent: cpuPercents.reduce((sum, one) => sum + one, 0),

@@ -8,7 +8,7 @@ import { connect, type Log, type StandardState } from "../dist/index.js";
 import { present } from "../src/core/assert.ts";
 import { openEngine } from "../src/database/url.ts";
 import { Writer } from "../src/database/writer.ts";
-import { runClosedLoop } from "./closed-loop.ts";
+import { runClosedLoop, warmUps } from "./closed-loop.ts";
 import { measureRound, type Turns } from "./contender.ts";
 import { startEtcd } from "./etcd.ts";
 import { type PostgresServer, startPostgres } from "./postgres.ts";
@@ -171,9 +171,9 @@ async function inTurns(
     );
     progress(`database: ${workload}, warming up`);
     // As in `load.ts`: we measure a server that has been running, not a compiler at work.
-    for (const [, each] of able) await runClosedLoop({ callers: 64, seconds: 10, call: each });
-    // Postgres takes 200 connections.
-    for (const callers of clients.filter((count) => count <= 64)) {
+    for (const [, each] of able) for (const turn of warmUps) await runClosedLoop({ ...turn, call: each });
+    // Plain SQL and pg-boss open a connection for each caller, and Postgres takes 200.
+    for (const callers of new Set(clients.map((count) => Math.min(count, 64)))) {
       progress(`database: ${workload}, ${callers} callers`);
       const rates = new Map(Object.keys(contenders).map((name) => [name, [] as number[]]));
       for (let repeat = 0; repeat < repeats; repeat++) {

@@ -12,28 +12,23 @@ export async function benchFailover(
   kills: number,
   progress: (done: number, ms: number) => void,
 ): Promise<number[]> {
-  const cluster = await startQuorate(parentFolder);
-  const host = await connect({ agents: cluster.addresses });
+  await using cluster = await startQuorate(parentFolder);
+  await using host = await connect({ agents: cluster.addresses });
   const group = host.group("main", { mechanism: "raft", state: { map: map<number>() } });
   const gaps: number[] = [];
-  try {
-    await group.ready();
-    for (let kill = 0; kill < kills; kill++) {
-      const leader = await cluster.whole();
-      // This write connects the client to the leader, as a busy client would be.
-      await group.state.map.put("probe", kill, { timeoutMs: 20_000 });
-      process.kill(cluster.pids[leader]!, signal);
-      const killedAt = performance.now();
-      await group.state.map.put("probe", kill, { timeoutMs: 20_000 });
-      const gap = performance.now() - killedAt;
-      gaps.push(gap);
-      progress(kill + 1, gap);
-      if (signal === "SIGSTOP") process.kill(cluster.pids[leader]!, "SIGCONT");
-      else cluster.restart(leader);
-    }
-    return gaps;
-  } finally {
-    await host.close();
-    await cluster.stop();
+  await group.ready();
+  for (let kill = 0; kill < kills; kill++) {
+    const leader = await cluster.whole();
+    // This write connects the client to the leader, as a busy client would be.
+    await group.state.map.put("probe", kill, { timeoutMs: 20_000 });
+    process.kill(cluster.pids[leader]!, signal);
+    const killedAt = performance.now();
+    await group.state.map.put("probe", kill, { timeoutMs: 20_000 });
+    const gap = performance.now() - killedAt;
+    gaps.push(gap);
+    progress(kill + 1, gap);
+    if (signal === "SIGSTOP") process.kill(cluster.pids[leader]!, "SIGCONT");
+    else cluster.restart(leader);
   }
+  return gaps;
 }

@@ -35,7 +35,7 @@ export function benchGossip(extent: "full" | "quick", progress: Progress): Gossi
   const isQuick = extent === "quick";
   const sizes: readonly Size[] = isQuick ? [128, 1000] : [128, 1000, 10000];
   const part = isQuick ? 0.2 : 1;
-  // First, while the process has no memory from other fleets.
+  // First, before our other fleets fill the heap. Run this part alone, since the planner's part has fleets, too.
   const budget = isQuick ? undefined : measureBudget(progress);
   const fleets = sizes.flatMap((size) => losses.map((loss) => ({ size, loss })));
   const waves = fleets.map(({ size, loss }) => measureNews(size, loss, part, progress));
@@ -198,7 +198,7 @@ function newsRow({ size, loss, all }: Measured<UpdateSpread>): Row {
 function crashRow({ size, loss, all }: Measured<CrashDetection>): Row {
   const [suspected, failed, known, sends] = references[size].crashes[loss];
   const medianOf = (ms: (crash: CrashDetection) => number | undefined): number =>
-    median(all.map((crash) => (ms(crash) ?? 0) / 1000));
+    median(all.map((crash) => (ms(crash) ?? Number.POSITIVE_INFINITY) / 1000));
   return {
     agents: size,
     "loss %": loss * 100,

@@ -184,7 +184,7 @@ function sampleDuring(cluster: QuorateCluster, leader: number, follower: number)
     ];
     for (const [place, value] of now.entries()) most[place] = Math.max(most[place] ?? 0, value);
   };
-  // Nobody stops it if the load fails.
+  // Unreferenced, so that it does not keep the process alive if the load fails.
   const timer = setInterval(sample, 200).unref();
   return () => {
     sample();

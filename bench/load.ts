@@ -4,15 +4,17 @@
  */
 import { connect } from "../dist/index.js";
 import { present } from "../src/core/assert.ts";
-import { type LoadResult, runClosedLoop } from "./closed-loop.ts";
+import { type Backlog, runWorkers } from "./backlog.ts";
+import { type LoadResult, runClosedLoop, type Turn, warmUps } from "./closed-loop.ts";
 import { EtcdClient } from "./etcd.ts";
 import { openRedis } from "./redis-client.ts";
 
 /**
  * `lock`: take a lock of one's own and give it back. `handOver`: all want the same one. `task`: add a task to a queue that all
- * callers use, take one, and acknowledge it.
+ * callers use, take one, and acknowledge it. `worker`: each caller is one of the library's own workers, at a queue that never
+ * runs empty.
  */
-export type Workload = "put" | "get" | "lock" | "handOver" | "task";
+export type Workload = "put" | "get" | "lock" | "handOver" | "task" | "worker";
 
 export interface LoadRequest {
   readonly target: {
@@ -35,11 +37,6 @@ export interface LoadRequest {
 /** Every kind of server gets the same keys and values. */
 const usual = { valueBytes: 256, keysPerCaller: 16 } as const;
 const etcdConnectionsPerEndpoint = 4;
-/** Many callers and a single one run different code in a server, so we warm up both. A single caller needs seconds for that. */
-const warmUps = [
-  { callers: 64, seconds: 10 },
-  { callers: 1, seconds: 5 },
-] as const;
 
 export interface Target {
   /** `text` is two bytes shorter than the value, because JSON adds quotes. */
@@ -47,6 +44,7 @@ export interface Target {
   get(caller: number, key: string): Promise<unknown>;
   lock(caller: number, name: string): Promise<unknown>;
   task?(text: string): Promise<unknown>;
+  readonly backlog?: Backlog;
 }
 
 const targets = new Map<string, Promise<Target>>();
@@ -79,6 +77,10 @@ async function open({ kind, endpoints, keys }: LoadRequest["target"]): Promise<T
       const task = await group.state.queues.claim("bench", { timeoutMs: 30_000 });
       await present(task, "a task waits").acknowledge();
     },
+    backlog: {
+      add: (text) => group.state.queues.enqueue("backlog", text, { timeoutMs: 30_000 }),
+      work: (concurrency, run, signal) => group.state.queues.work("backlog", run, { concurrency, signal }),
+    },
   };
 }
 
@@ -98,18 +100,22 @@ async function measure(request: LoadRequest): Promise<LoadResult> {
       );
     filledCallers.set(name, readers);
   }
-  const call = (caller: number, number: number): Promise<unknown> => {
-    if (workload === "handOver") return target.lock(caller, "bench");
-    if (workload === "lock") return target.lock(caller, `bench/${caller}`);
-    if (workload === "task") return target.task?.(text) ?? Promise.reject(new Error("it has no queues"));
-    return target[workload](caller, keyOf(caller, number), text);
+  const run = (load: Turn): Promise<LoadResult> => {
+    if (workload === "worker") return runWorkers(present(target.backlog, "it has queues"), text, load);
+    const call = (caller: number, number: number): Promise<unknown> => {
+      if (workload === "handOver") return target.lock(caller, "bench");
+      if (workload === "lock") return target.lock(caller, `bench/${caller}`);
+      if (workload === "task") return target.task?.(text) ?? Promise.reject(new Error("it has no queues"));
+      return target[workload](caller, keyOf(caller, number), text);
+    };
+    return runClosedLoop({ ...load, call });
   };
   // Once for each target and workload: we measure a server that has been running, not a compiler at work.
   const use = `${workload} ${name}`;
-  for (const warmUp of warmedUp.has(use) ? [] : warmUps) await runClosedLoop({ ...warmUp, call });
+  for (const warmUp of warmedUp.has(use) ? [] : warmUps) await run(warmUp);
   warmedUp.add(use);
-  await runClosedLoop({ callers, seconds: request.leadInSeconds ?? Math.min(0.5, seconds), call });
-  return runClosedLoop({ callers, seconds, call });
+  await run({ callers, seconds: request.leadInSeconds ?? Math.min(0.5, seconds) });
+  return run({ callers, seconds });
 }
 
 process.on("message", (request: LoadRequest) => {

@@ -1,5 +1,5 @@
 /** `npm run bench`: measures Quorate on this machine, where possible as a ratio to another system or to a probe (`limit.ts`). */
-import { Command, Option } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { chmodSync, existsSync } from "node:fs";
 import { availableParallelism, cpus, tmpdir } from "node:os";
 import { counted } from "../src/platform/numbers.ts";
@@ -66,7 +66,7 @@ const partsToMeasure = {
   laggard:
     "a follower that is away for a minute under full load, stopped and then killed, and how it comes back",
   gossip:
-    "how news and crashes get around in simulated fleets of up to ten thousand agents, and what those cost",
+    "how news and crashes get around in simulated fleets of up to ten thousand agents, and what those cost; redraws docs/images/gossip-*.svg",
 } as const;
 type Part = keyof typeof partsToMeasure;
 const parts = Object.keys(partsToMeasure) as readonly Part[];
@@ -86,23 +86,34 @@ interface Options {
   readonly json: boolean;
 }
 
+function positive(text: string): number {
+  const number = Number(text);
+  if (!(number > 0 && Number.isFinite(number))) throw new InvalidArgumentError("Give a number above 0.");
+  return number;
+}
+
+function count(text: string): number {
+  if (!/^[1-9]\d*$/.test(text.trim())) throw new InvalidArgumentError("Give a whole number above 0.");
+  return Number(text);
+}
+
 const program = new Command("npm run bench --")
   .description("Measures what is fast here and now, and prints a table for each part.")
   .argument("[parts...]", `which of ${parts.join(", ")}`, [...parts])
   .addOption(
     new Option("--clients <counts>", "concurrent callers, one row each")
-      .argParser((text) => text.split(",").map(Number))
+      .argParser((text) => text.split(",").map(count))
       .default([1, 16, 64, 256, 1000], "1,16,64,256,1000"),
   )
-  .option("--seconds <n>", "how long each measurement runs", Number, 2)
-  .option("--repeats <n>", "measurements of each kind; the median counts", Number, 5)
-  .option("--kills <n>", "kills of the leader for failover", Number, 20)
-  .option("--rounds <n>", "rounds of restarts for rolling", Number, 10)
-  .option("--groups <n>", "groups that nobody uses", Number, 1000)
-  .option("--away <s>", "how long a follower is away, at least", Number, 60)
+  .option("--seconds <n>", "how long each measurement runs", positive, 2)
+  .option("--repeats <n>", "measurements of each kind; the median counts", count, 5)
+  .option("--kills <n>", "kills of the leader for failover", count, 20)
+  .option("--rounds <n>", "rounds of restarts for rolling", count, 10)
+  .option("--groups <n>", "groups that nobody uses", count, 1000)
+  .option("--away <s>", "how long a follower is away, at least", positive, 60)
   .option("--data <folder>", "where data folders are made: the disk that is measured", tmpdir())
   .option("--memory <folder>", "a folder that is on no disk", "/dev/shm")
-  .option("--lease-reads", "our agents read by lease", false)
+  .option("--lease-reads", "reads: our agents read by lease", false)
   .option("--quick", "gossip: no more than a thousand agents, fewer runs, no pictures", false)
   .option("--json", "results as JSON", false)
   .addHelpText("after", () => {
@@ -201,8 +212,8 @@ function core(options: Options): string {
   const rows = [1, 16, 64, 256].map((batch) => {
     progress(`core: batches of ${batch}`);
     const runs = Array.from({ length: options.repeats }, () => ({
-      raft: benchCore(RaftCore, batch, 1),
-      paxos: benchCore(PaxosCore, batch, 1),
+      raft: benchCore(RaftCore, batch, options.seconds),
+      paxos: benchCore(PaxosCore, batch, options.seconds),
     }));
     return {
       "entries a batch": batch,
@@ -219,7 +230,8 @@ async function journal(folder: string, options: Options): Promise<string> {
   for (const batch of [1, 16, 64, 256]) {
     progress(`journal: batches of ${batch}`);
     const runs = [];
-    for (let repeat = 0; repeat < options.repeats; repeat++) runs.push(await benchJournal(folder, batch, 1));
+    for (let repeat = 0; repeat < options.repeats; repeat++)
+      runs.push(await benchJournal(folder, batch, options.seconds));
     rows.push({
       "records a sync": batch,
       "records/s": Math.round(median(runs.map((one) => one.recordsPerSecond))),
@@ -248,19 +260,20 @@ async function simulator(): Promise<string> {
   return table(`Simulated clusters of five agents, ${availableParallelism()} processes`, rows);
 }
 
-const workloads: Readonly<Record<Workload, string>> = {
+type ClusterWorkload = Exclude<Workload, "task" | "worker">;
+
+const workloads: Readonly<Record<ClusterWorkload, string>> = {
   put: "Durable writes of 256 bytes, fsync on every member",
   get: "Linearizable reads",
   lock: "Locks taken and given back, each caller its own",
   handOver: "One lock that all callers want, from hand to hand",
-  task: "Tasks added, taken and done",
 };
 
 /**
  * Quorate, etcd and the probe take turns of a few seconds, because the machine's speed drifts. We take a ratio in each
  * round, and report their median.
  */
-async function cluster(folder: string, workload: Workload, options: Options): Promise<string> {
+async function cluster(folder: string, workload: ClusterWorkload, options: Options): Promise<string> {
   progress(`${workload}: three agents start`);
   await using ours = await contender("quorate", folder, { flags: flagsOf(options) });
   await using peer = etcdVersion() === undefined ? undefined : await contender("etcd", folder);
@@ -339,7 +352,7 @@ async function byzantine(folder: string, isDurable: boolean, options: Options): 
 function withDatabases(part: typeof database): typeof database {
   return async (folder, options) => {
     if (postgresPrograms() === undefined || etcdVersion() === undefined)
-      return "Postgres or etcd is not installed.";
+      return skipped("Postgres or etcd is not installed.");
     // Postgres runs as another user.
     chmodSync(folder, 0o755);
     return part(folder, options);
@@ -361,7 +374,7 @@ async function takeovers(folder: string, { repeats }: Options): Promise<string> 
 }
 
 async function redis(folder: string, options: Options): Promise<string> {
-  if (redisVersion() === undefined) return "redis-server is not installed.";
+  if (redisVersion() === undefined) return skipped("redis-server is not installed.");
   const rows = await benchRedis(folder, options, progress);
   results["redis"] = rows;
   const titles = Object.entries(redisWorkloads) as [keyof typeof redisWorkloads, string][];
@@ -379,7 +392,7 @@ async function crowds(folder: string, options: Options): Promise<string> {
 }
 
 async function http(folder: string, options: Options): Promise<string> {
-  if (etcdVersion() === undefined || !hasWrk()) return "etcd or wrk is not installed.";
+  if (etcdVersion() === undefined || !hasWrk()) return skipped("etcd or wrk is not installed.");
   const rows = await benchHttp(folder, options, progress);
   results["http"] = rows;
   const titles = Object.entries(httpWorkloads) as [keyof typeof httpWorkloads, string][];
@@ -403,6 +416,12 @@ function quorums(): string {
     "Quorums of five agents: how long a write takes, and how much of the time they serve while agents come and go",
     rows,
   );
+}
+
+/** On stderr, so that it shows with `--json`, too. */
+function skipped(why: string): string {
+  console.error(why);
+  return "";
 }
 
 function flagsOf({ leaseReads }: Options): string[] {

@@ -15,7 +15,7 @@ import { endProcess } from "./processes.ts";
 /** The built `quorate` command. */
 export const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 
-export interface QuorateCluster {
+export interface QuorateCluster extends AsyncDisposable {
   readonly ids: readonly string[];
   readonly addresses: readonly string[];
   /** The key file for clients; undefined without TLS. */
@@ -155,6 +155,7 @@ export async function startQuorate(
       children[agent] = start(agent);
     },
     stop,
+    [Symbol.asyncDispose]: stop,
   };
 }
 

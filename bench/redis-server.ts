@@ -35,16 +35,19 @@ export async function startRedis(
   // BullMQ warns unless nothing is evicted.
   const flags = ["--appendonly", "yes", "--appendfsync", fsync, "--maxmemory-policy", "noeviction"];
   const child = spawn("redis-server", [...place, ...flags], { stdio: "ignore" });
-  const client = new Redis(port, "127.0.0.1", { retryStrategy: () => 50 });
+  const client = new Redis(port, "127.0.0.1", { retryStrategy: () => 50, maxRetriesPerRequest: 200 });
   client.on("error", () => {});
-  await client.ping();
-  client.disconnect();
-  return {
-    endpoints: [`127.0.0.1:${port}`],
-    pids: [child.pid ?? 0],
-    stop: async () => {
-      await endProcess(child, "SIGKILL");
-      rmSync(folder, { recursive: true, force: true });
-    },
+  const stop = async (): Promise<void> => {
+    await endProcess(child, "SIGKILL");
+    rmSync(folder, { recursive: true, force: true });
   };
+  try {
+    await client.ping();
+  } catch (error) {
+    await stop();
+    throw error;
+  } finally {
+    client.disconnect();
+  }
+  return { endpoints: [`127.0.0.1:${port}`], pids: [child.pid ?? 0], stop };
 }

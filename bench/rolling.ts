@@ -15,7 +15,7 @@ export const restartKinds = [
 ] as const;
 export type RestartKind = (typeof restartKinds)[number];
 
-/** The longest pauses between two answers, in milliseconds, one of each kind per round. */
+/** The longest pauses between two answers until the agent is back, in milliseconds, one of each kind per round. */
 export type Gaps = Readonly<Record<RestartKind, number[]>>;
 
 /** An agent stays down for at least this long before we restart it. */
@@ -27,37 +27,32 @@ export async function benchRolling(
   rounds: number,
   progress: (done: number) => void,
 ): Promise<Gaps> {
-  const cluster = await startQuorate(parentFolder);
-  const host = await connect({ agents: cluster.addresses });
+  await using cluster = await startQuorate(parentFolder);
+  await using host = await connect({ agents: cluster.addresses });
   const gaps: Gaps = {
     "a follower, SIGTERM": [],
     "the leader, SIGTERM": [],
     "a follower, kill -9": [],
     "the leader, kill -9": [],
   };
-  try {
-    const log = host.group("main", { mechanism: "raft" });
-    const load = new SteadyLoad(log);
-    for (let round = 0; round < rounds; round++) {
-      for (const kind of restartKinds) {
-        const leader = await leaderOnceWhole(cluster);
-        const agent = kind.startsWith("the leader") ? leader : (leader + 1) % cluster.addresses.length;
-        load.beginGap();
-        if (kind.endsWith("SIGTERM")) await cluster.end(agent);
-        else cluster.kill(agent);
-        await sleep(awayMs);
-        gaps[kind].push(await load.endGap());
-        cluster.restart(agent);
-      }
-      progress(round + 1);
+  const log = host.group("main", { mechanism: "raft" });
+  const load = new SteadyLoad(log);
+  for (let round = 0; round < rounds; round++) {
+    for (const kind of restartKinds) {
+      const leader = await leaderOnceWhole(cluster);
+      const agent = kind.startsWith("the leader") ? leader : (leader + 1) % cluster.addresses.length;
+      load.beginGap();
+      if (kind.endsWith("SIGTERM")) await cluster.end(agent);
+      else cluster.kill(agent);
+      await sleep(awayMs);
+      cluster.restart(agent);
+      await leaderOnceWhole(cluster);
+      gaps[kind].push(await load.endGap());
     }
-    await leaderOnceWhole(cluster);
-    await expectOnceInOrder(log, await load.stop());
-    return gaps;
-  } finally {
-    await host.close();
-    await cluster.stop();
+    progress(round + 1);
   }
+  await expectOnceInOrder(log, await load.stop());
+  return gaps;
 }
 
 /** Proposes through each agent, and resolves to the leader that all name. Starting `quorate status` would take CPU from the agents. */
