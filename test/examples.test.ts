@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { ensureBuilt } from "./cli/harness.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const empty = mkdtempSync(join(tmpdir(), "quorate-examples-"));
@@ -30,11 +31,7 @@ async function run(name: string): Promise<Ended> {
   });
 }
 
-beforeAll(() => {
-  // The build is incremental, so this is quick if nothing has changed.
-  spawnSync(process.execPath, [join(root, "tools", "build.mjs")], { cwd: root });
-  if (!existsSync(join(root, "dist", "index.js"))) throw new Error("the package could not be built");
-});
+beforeAll(() => ensureBuilt());
 
 afterAll(() => rmSync(empty, { recursive: true, force: true }));
 

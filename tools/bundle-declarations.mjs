@@ -8,7 +8,7 @@ const folder = ".cache/types";
 /** The protocols' inner parts are used with their sources at hand, and LIMITS.md has the comments of the limits. */
 const innerParts =
   /^(?:driver|gossip|journal|log|pbft|core.limits|simulator.(?:agents|byzantine|clients|faults|fleet|holders|watches|world))\b/;
-/** Handles show these types without exporting each. */
+/** These keep their comments: users reach them through handles, although they are not exported. */
 const handles = /^faces.(?:.*-faces?|held-.*|options|types|decision|history|shared-.*)\.d\.ts$/;
 
 /** @param {readonly string[]} names The entry points, as in `raft/index`. */

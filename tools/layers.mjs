@@ -1,4 +1,4 @@
-/** The layers of `src`, from top to bottom. A folder only imports folders above it; `index.ts` comes last. The lint configuration and its tests are generated from this list. */
+/** The layers of `src`, from top to bottom. A folder only imports folders above it; `index.ts` comes last. The lint configuration is generated from this list. */
 export const layers = /** @type {const} */ ([
   { name: "core", pure: true, awaits: false },
   { name: "log", pure: true, awaits: false },

@@ -110,7 +110,7 @@ function overrides() {
       files: [`src/${name}/**/*.ts`],
       rules: { "no-restricted-imports": importRule(position, false) },
     })),
-    // The modules that tests of log and pbft share are not published either.
+    // In log and pbft, `test-*.ts` files may import what tests may.
     ...layers.map(({ name }, position) => ({
       files: [
         `src/${name}/**/*.test.ts`,

@@ -91,7 +91,19 @@ writeFileSync(join(stranger, "typed.mts"), lines.join(""));
 step('require("quorate")', process.execPath, ["required.cjs"], stranger);
 step("import every subpath", process.execPath, ["imported.mjs"], stranger);
 
-const pure = ["browser", "core", "log", "raft", "paxos", "pbft", "gossip", "state", "simulator"];
+const pure = [
+  "browser",
+  "core",
+  "log",
+  "raft",
+  "paxos",
+  "pbft",
+  "gossip",
+  "state",
+  "journal",
+  "driver",
+  "simulator",
+];
 writeFileSync(
   join(stranger, "page.mjs"),
   pure.map((name) => `export * as ${name} from "quorate/${name}";\n`).join(""),

@@ -1,4 +1,4 @@
-/** The rules that no other tool enforces, as functions of a file's path and text. `tidy.test.ts` runs them. */
+/** Rules for every file of the repository, as functions of a file's path and text. `tidy.test.ts` runs them. */
 
 export interface SourceFile {
   readonly path: string;

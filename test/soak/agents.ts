@@ -149,10 +149,13 @@ export class Agents {
     closeSync(log);
     this.#informGuardian(`+${child.pid}`);
     const life: Life = { child, isEndExpected: false, hasMetBadDisk: this.#badDisks.has(agent) };
-    child.once("exit", () => {
+    child.once("exit", (code) => {
       this.#informGuardian(`-${child.pid}`);
       agent.life = undefined;
-      if (!life.isEndExpected) agent.endedByItself = life.hasMetBadDisk ? "ofItsDisk" : "unexpectedly";
+      // After SIGTERM, too, only a bad disk excuses an error.
+      if (life.isEndExpected && (code ?? 0) === 0) return;
+      const isOfDisk = life.hasMetBadDisk && /EIO|ENOSPC/.test(this.logTail(agent));
+      agent.endedByItself = isOfDisk ? "ofItsDisk" : "unexpectedly";
     });
     agent.life = life;
   }

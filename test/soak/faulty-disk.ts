@@ -12,16 +12,14 @@ import fs, { type NoParamCallback, type PathLike, type Stats } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 
 export interface DiskState {
-  /** `lie`: syncs report success without syncing. */
-  readonly syncs: "work" | "hang" | "fail" | "lie";
-  readonly writes: "work" | "hang" | "fail";
+  readonly syncs: "work" | "hang" | "fail";
   /** Files can't become longer. */
   readonly isFull: boolean;
   /** Additional duration of each sync. */
   readonly syncMs: number;
 }
 
-const healthy: DiskState = { syncs: "work", writes: "work", isFull: false, syncMs: 0 };
+const healthy: DiskState = { syncs: "work", isFull: false, syncMs: 0 };
 const steering = process.env["FAULTY_DISK"] ?? "";
 const checkIntervalMs = 5;
 /** Share of writes of which a part reaches the disk before a sync. */
@@ -101,10 +99,6 @@ fs.writeSync = ((descriptor: number, bytes: Uint8Array, ...rest: number[]): numb
   if (file === undefined)
     return (real.writeSync as (...given: unknown[]) => number)(descriptor, bytes, ...rest);
   const [offset = 0, length = bytes.length - offset, position = 0] = rest;
-  // This blocks the whole process, as a hanging system call does.
-  while (now().writes === "hang")
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, checkIntervalMs);
-  if (now().writes === "fail") throw failure("EIO", "write");
   const end = position + length;
   if (end > file.size && now().isFull) throw failure("ENOSPC", "write");
   const write = { position, bytes: Buffer.from(bytes.subarray(offset, offset + length)) };
@@ -145,19 +139,17 @@ fs.readSync = ((
 }) as typeof fs.readSync;
 
 /** Writes all unsynced data to the file. A failed sync drops it, as some systems do, so the next sync has nothing to write. */
-function flush(descriptor: number): "flushed" | "lied" {
+function flush(descriptor: number): void {
   const file = opened.get(descriptor);
   const { syncs } = now();
   if (syncs === "fail") {
     if (file !== undefined) file.unsynced = [];
     throw failure("EIO", "fdatasync");
   }
-  if (syncs === "lie") return "lied";
   for (const { position, bytes } of file?.unsynced ?? []) {
     real.writeSync(descriptor, bytes, 0, bytes.length, position);
   }
   if (file !== undefined) file.unsynced = [];
-  return "flushed";
 }
 
 function syncSoon(finish: typeof fs.fsync): typeof fs.fsync {
@@ -170,8 +162,8 @@ function syncSoon(finish: typeof fs.fsync): typeof fs.fsync {
         return;
       }
       try {
-        if (flush(descriptor) === "flushed") finish(descriptor, done);
-        else setImmediate(done, null);
+        flush(descriptor);
+        finish(descriptor, done);
       } catch (error) {
         setImmediate(done, error as NodeJS.ErrnoException);
       }
@@ -183,9 +175,11 @@ function syncSoon(finish: typeof fs.fsync): typeof fs.fsync {
 
 function syncNow(finish: typeof fs.fsyncSync): typeof fs.fsyncSync {
   return (descriptor) => {
+    // This blocks the whole process, as a hanging system call does.
     while (now().syncs === "hang")
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, checkIntervalMs);
-    if (flush(descriptor) === "flushed") finish(descriptor);
+    flush(descriptor);
+    finish(descriptor);
   };
 }
 

@@ -153,7 +153,8 @@ async function soak(settings: Settings, signal: AbortSignal): Promise<boolean> {
     remove();
   }
   tally.show();
-  return (tally.failed.length === 0) === (settings.plant === undefined);
+  if (signal.aborted) print("It was interrupted, so the last round was not checked for losses.");
+  return !signal.aborted && (tally.failed.length === 0) === (settings.plant === undefined);
 }
 
 /** Aborts when the parent process is gone, since then no one can end this one. */

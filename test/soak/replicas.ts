@@ -54,8 +54,9 @@ export async function soakReplicas(
     let log = "";
     replica.child = spawn(process.execPath, [program, ...words], { stdio: ["ignore", "pipe", "pipe"] });
     replica.child.stderr?.on("data", (text) => (log += String(text)));
-    replica.child.on("close", (code) => {
-      if (code) failed(`a replica ended with ${code}:\n${log}`);
+    replica.child.on("close", (code, signal) => {
+      const isCrash = signal !== null && signal !== "SIGKILL" && signal !== "SIGTERM";
+      if (code || isCrash) failed(`a replica ended with ${code ?? signal}:\n${log}`);
       if (log.includes("anew when it takes over")) failed(`a standby's state was of no use:\n${log}`);
     });
     await Promise.race([once(replica.child.stdout!, "data"), once(replica.child, "close")]);

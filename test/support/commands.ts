@@ -35,8 +35,6 @@ export class TestSession {
   #session = 0;
   #next = 1;
   #opened: (() => void) | undefined;
-  /** Answers to commands that were already answered. */
-  repeats = 0;
 
   constructor(gateway: Gateway) {
     this.gateway = gateway;
@@ -112,7 +110,6 @@ export class TestSession {
     }
     if (session !== this.#session || answer.kind === "outOfOrder") return;
     const pending = this.#pending.get(sequence);
-    if (pending === undefined) this.repeats += 1;
     this.#pending.delete(sequence);
     pending?.settle(answer);
   }

@@ -14,11 +14,10 @@ const oneByte: Codec<number> = {
   decode: (bytes) => bytes[0] ?? 0,
 };
 
-/** Adds numbers, and throws at 13. Its answer has the context that it got. */
+/** Adds numbers, and throws at 13 and 14. Its answer has the context that it got. */
 export class Counter implements StateMachine<number, string, number, number> {
   readonly version = 1;
   total = 0;
-  readonly seen: number[] = [];
   readonly commands = oneByte;
   readonly answers: Codec<string> = {
     write(text, writer) {
@@ -33,7 +32,6 @@ export class Counter implements StateMachine<number, string, number, number> {
     if (command === 13) throw new Error("13 is not counted");
     if (command === 14) throw new TypeError("worded by an engine");
     this.total += command;
-    this.seen.push(context.index);
     return [
       context.index,
       context.proposer,

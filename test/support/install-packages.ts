@@ -2,4 +2,5 @@
 import { missingPackage, packages } from "./debian.ts";
 
 // The headless shell stands in for the whole browser.
-await missingPackage(packages.filter((name) => name !== "chromium"));
+const missing = await missingPackage(packages.filter((name) => name !== "chromium"));
+if (missing !== undefined) process.stdout.write(`Some tests may be skipped. ${missing}\n`);

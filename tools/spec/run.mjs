@@ -4,9 +4,9 @@
  * replayed with the other tests. `-- --changed` skips the errors if `spec/flaws.sha256` says that they were found in these very models.
  * `-- --one` makes new runs of only one model, which the seed picks: Quint takes a quarter of a minute to load each on a slow machine.
  */
-import { execFile, execFileSync } from "node:child_process";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -32,7 +32,7 @@ const models = {
 };
 /** With this seed the errors show within seconds. Others may need more than a thousand runs. */
 const seedOfFlaws = 424_242;
-/** So many runs must reach all that a model has to show. */
+/** From this many runs on, an observation that no run reached is a failure. */
 const runsToCover = 120;
 let failures = 0;
 
@@ -165,7 +165,9 @@ const { values } = parseArgs({
     one: { type: "boolean" },
   },
 });
-if (!existsSync(quint)) execFileSync("npm", ["ci"], { cwd: spec, stdio: "inherit" });
+// `npm ls` fails if Quint is missing, or has another version than `package.json` names.
+if (spawnSync("npm", ["ls"], { cwd: spec }).status !== 0)
+  execFileSync("npm", ["ci"], { cwd: spec, stdio: "inherit" });
 rmSync(scratch, { recursive: true, force: true });
 mkdirSync(scratch, { recursive: true });
 const names = Object.keys(models);

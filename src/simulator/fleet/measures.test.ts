@@ -9,7 +9,7 @@ import { gossipProfiles } from "../../gossip/index.ts";
 import { SimulatedFleet } from "./fleet.ts";
 import { crashes, falseFailures, spreadUpdates, gossipOnly, type Suspecting } from "./test-measures.ts";
 import { fullRoster, spreadInRounds } from "./test-rounds.ts";
-import { playsAllSeeds } from "../../../test/support/seeds.ts";
+import { playsAllScenarios } from "../../../test/support/seeds.ts";
 
 const count = 128;
 const timings = gossipProfiles.lan;
@@ -63,7 +63,7 @@ describe("a rumour", () => {
 });
 
 describe("a fleet", () => {
-  test.runIf(playsAllSeeds)(
+  test.runIf(playsAllScenarios)(
     "declares a crashed agent dead after 10 s, and half a second later all agents know",
     () => {
       const all = Array.from({ length: 50 }, (_, seed) => [...crashes({ seed, count, timings }, 1)]).flat();
@@ -97,7 +97,7 @@ describe("a fleet", () => {
     expect(fleet.sent / count / 90).toBeCloseTo(2, 1);
   });
 
-  test.runIf(playsAllSeeds)(
+  test.runIf(playsAllScenarios)(
     "declares 20 times fewer healthy agents dead than plain SWIM if some are overloaded",
     () => {
       const failures = (suspecting: Suspecting): number =>
