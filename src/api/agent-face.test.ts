@@ -176,18 +176,6 @@ describe("an agent in this process", () => {
     expect(await main.state.map.size()).toBe(1000);
   });
 
-  test("a watch reaches a client", async () => {
-    const { agent, main } = await oneAgent();
-    const client = await connect({ agents: [agent.address] });
-    hosts.push(client);
-    const same = client.group("main", { mechanism: "raft", state: { map: map<string>() } });
-    const changes = same.state.map.watch("", { from: 1 })[Symbol.asyncIterator]();
-    const next = changes.next();
-    await main.state.map.put("k", "v");
-    expect((await next).value).toMatchObject({ key: "k", value: "v" });
-    await changes.return?.();
-  });
-
   test("a client's watch without an index begins when it is made, not when the client connected", async () => {
     const { agent, main } = await oneAgent();
     const client = await connect({ agents: [agent.address] });
@@ -308,8 +296,9 @@ describe("what is refused", () => {
     const same = client.group("main", { mechanism: "raft" });
     await same.propose(1);
     await agent.close();
-    const error = await rejectionOf(same.propose(2, { timeoutMs: 300 }));
-    expect(["CANNOT_CONNECT", "NO_QUORUM", "TIMEOUT"]).toContain(error.code);
+    await expect
+      .poll(async () => (await rejectionOf(same.propose(2, { timeoutMs: 300 }))).code)
+      .toBe("CANNOT_CONNECT");
   });
 });
 

@@ -313,6 +313,10 @@ describe("restored", { timeout: 60_000 }, () => {
       expect(await group.learnDecision("order-17")).toEqual({ pay: "bob" });
       // Decided before the backup, so it is not decided again.
       await group.propose({ pay: "bob" }, { requestId: "order-17" });
+      await group.propose("end");
+      const entries = group.entries()[Symbol.asyncIterator]();
+      expect((await entries.next()).value).toMatchObject({ value: "end" });
+      await entries.return?.();
       const next = await group.state.map.put("k", "on");
       expect(next).toBeGreaterThan(report.snapshot.index);
       const status = again.agents[0]?.hub("main")?.status();
@@ -365,9 +369,7 @@ describe("restored", { timeout: 60_000 }, () => {
     await backedUp(one);
     const backup = await readBackup(file, { map: mapMachine() });
     const dataDir = join(folder, "data");
-    const id = createDataFolder(dataDir, { agent: "agent_1" });
-    expect(id.cluster).not.toEqual(one.agents[0]?.cluster);
-    expect(id.publicKey).not.toEqual(one.agents[0]?.publicKey);
+    createDataFolder(dataDir, { agent: "agent_1" });
     const address = `127.0.0.1:${await freePort()}`;
     await restoreInto(dataDir, backup, { agents: [{ id: "agent_1" as AgentAddress["id"], address }] });
     for (let life = 1; life <= 3; life++) {
@@ -377,6 +379,8 @@ describe("restored", { timeout: 60_000 }, () => {
         listen: address,
         groups: [{ name: "main", mechanism: "raft", members: ["agent_1"], machines: { map: mapMachine() } }],
       });
+      expect(agent.cluster).not.toEqual(one.agents[0]!.cluster);
+      expect(agent.publicKey).not.toEqual(one.agents[0]!.publicKey);
       const group = await clientOf({ agents: [agent], addresses: [address] });
       expect((await group.state.map.get("k"))?.value).toBe("v");
       expect((await group.state.map.get("life"))?.value).toBe(life === 1 ? undefined : `${life - 1}`);

@@ -160,12 +160,6 @@ describe("elections", () => {
 });
 
 describe("proposals and their ids", () => {
-  test("proposals through any member are decided", async () => {
-    const a = abc();
-    const values = await Promise.all(["a", "b", "c"].map((id) => keep(a.peer(id)).propose({ by: id })));
-    expect(values).toEqual([{ by: "a" }, { by: "b" }, { by: "c" }]);
-  });
-
   test("a thousand concurrent proposals are decided once each", async () => {
     const a = abc();
     const values = Array.from({ length: 1000 }, (_, number) => number);

@@ -144,7 +144,7 @@ describe("at the port of an agent with keys", { timeout: 60_000 }, () => {
     }
   });
 
-  test("an agent takes new keys while it runs, and continues when the old ones expire", async () => {
+  test("an agent with expired keys is refused by clients until it gets new ones, without a restart", async () => {
     const keys = await TestKeys.make();
     await keys.add("a", { days: -0.5 });
     const agent = await single(keys.folder);

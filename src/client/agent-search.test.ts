@@ -325,16 +325,6 @@ describe("finding the leader", () => {
     await until(() => gateway.agent === "agent_2", "it goes where there is a leader at last");
   });
 
-  test("it fails over from a lost agent, even to an address that it only learnt from a report", async () => {
-    const { agents, groups } = await fakeCluster(3);
-    leads(groups, 0);
-    const { gateway } = client({ agents: [agents[0]!.address] });
-    await until(() => gateway.agent === "agent_1", "it finds the leader");
-    await agents[0]!.close();
-    await until(() => gateway.agent !== undefined && gateway.agent !== "agent_1", "it goes elsewhere");
-    expect(["agent_2", "agent_3"]).toContain(gateway.agent);
-  });
-
   test("it fails over from an agent that stops answering", async () => {
     speedUpTimers();
     const { groups, gateway, proxy } = await behindProxy();

@@ -391,6 +391,9 @@ describe("a receiver", () => {
     expect(world.said()).toHaveLength(limits.arrivalsMax);
     world.hear(offered);
     expect(world.said()).toEqual([]);
+    // The receiver forgets the waiting offer.
+    world.advance(2 * answerMicros);
+    world.said();
     world.driver.receive(peer, groups[2]!, {
       kind: "snapshotGone",
       index: offer.index,

@@ -470,7 +470,9 @@ describe("a socket's path", () => {
   test("is never used to delete files outside of our own short folders", () => {
     const path = join(temporaryFolder(), "x".repeat(120));
     mkdirSync(path);
-    const precious = join(path, "precious");
+    const foreign = join(temporaryFolder(), `quorate-${statSync(path, { bigint: true }).ino}-abcdef`);
+    mkdirSync(foreign);
+    const precious = join(foreign, "precious");
     writeFileSync(precious, "");
     writeFileSync(join(path, "agent.sock.path"), precious);
     removeSocket(path, "agent.sock");

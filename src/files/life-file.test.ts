@@ -15,7 +15,7 @@ test("the number rises if the clock stands still or was set back", () => {
 
 test("an invalid file is ignored", () => {
   const folder = temporaryFolder();
-  for (const text of ["", "{", '{"life":"9"}', '{"life":-1.5}', "null"]) {
+  for (const text of ["", "{", '{"life":"9"}', '{"life":9.5}', "null"]) {
     writeFileSync(join(folder, "life.json"), text);
     expect(nextGeneration(folder, 7)).toBe(7);
   }

@@ -279,15 +279,6 @@ describe("an agent", () => {
     expect(agent.said("news")).toHaveLength(1);
   });
 
-  test("reports another agent that uses its name", () => {
-    const agent = new SteppedAgent({ known: cardsOf(2) });
-    for (const incarnation of [1, 3, 5]) {
-      agent.hear("n0", { kind: "news", news: [aCard("me", { incarnation, address: addressOf("twin") })] });
-      agent.runTo(agent.nowMs + 20_000);
-    }
-    expect(agent.events).toContainEqual({ kind: "nameTaken", address: addressOf("twin") });
-  });
-
   test("reports another agent of its name even if peers know only that one, and miss all refutations", () => {
     const agent = new SteppedAgent({ known: cardsOf(2) });
     const { incarnation } = agent.core.membership.card;

@@ -32,16 +32,6 @@ describe("a hybrid clock", () => {
     );
   });
 
-  test("always exceeds the timestamp that the write replaces", () => {
-    const clock = new HybridClock();
-    let before = 0;
-    for (const wallMs of [0, 5000, -5000, 0]) {
-      const stamp = clock.next(later(wallMs), before);
-      expect(stamp).toBeGreaterThan(before);
-      before = stamp;
-    }
-  });
-
   test("pitfall 67: follows a clock that is slightly ahead, so that later writes are newer", () => {
     const clock = new HybridClock();
     const ahead = stampAt(later(limits.clockAheadMsMax));

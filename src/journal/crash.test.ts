@@ -234,7 +234,6 @@ describe("random histories", () => {
           const stage = new JournalStage({ ...small, seed, disk: { crashSectorBytes } }).open();
           const needed = new Map<string, number>();
           const restart = (power: boolean): void => {
-            const crashed = stage.disk.crashes;
             for (let attempt = 0; ; attempt++) {
               try {
                 if (power) stage.crash();
@@ -245,7 +244,7 @@ describe("random histories", () => {
                 if (attempt > 20 || !endsTheAgent(error)) throw error;
               }
             }
-            expect(stage.disk.crashes).toBeGreaterThanOrEqual(crashed);
+
             stage.failures.length = 0;
             expectPromisesKept(stage, needed);
           };

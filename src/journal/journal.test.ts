@@ -79,7 +79,7 @@ describe("appending and flushing", () => {
     expect(stage.reports).toEqual(["a:1", "a:2"]);
   });
 
-  it("J2: records appended meanwhile wait for a flush", () => {
+  it("J2: a record that is appended after all syncs have returned waits for the next flush", () => {
     const stage = new JournalStage().open();
     stage.append("a", "1");
     stage.flush();

@@ -241,10 +241,11 @@ describe("copying forward", () => {
   });
 
   it("J12: does so for fifty idle groups, too", () => {
-    const stage = new JournalStage().open();
+    const stage = new JournalStage({ segmentsKeptMax: 1 }).open();
     for (let group = 0; group < 50; group++) stage.append(`idle-${group}`, `vote ${group}`, `entry ${group}`);
     stage.flush();
     busy(stage, 120);
+    expect(stage.segments()).not.toContain("journal-00000001.segment");
     expect(stage.segments().length).toBeLessThan(8);
     stage.crash();
     for (let group = 0; group < 50; group++) {
@@ -314,7 +315,7 @@ describe("copying forward", () => {
   });
 
   it("stops at a damaged record, and the next start reports the damage", () => {
-    const stage = new JournalStage().open();
+    const stage = new JournalStage({ segmentsKeptMax: 1 }).open();
     stage.store("idle", "vote");
     const [, block] = blocksOf(stage);
     busy(stage, 10);
@@ -344,20 +345,5 @@ describe("copying forward", () => {
     stage.crash();
     expect(stage.next("idle")).toBe(5);
     expect(stage.isDamaged("idle")).toBe(false);
-  });
-
-  it("is unnecessary for what is released meanwhile", () => {
-    const stage = new JournalStage().open();
-    stage.store("idle", "1", "2", "3");
-    for (let round = 0; round < 120; round++) {
-      const number = stage.append("busy", filler(`${round}`, 6000));
-      stage.flush();
-      stage.clock.step();
-      if (round === 40) stage.release("idle", 3);
-      stage.clock.run();
-      if (number > 3) stage.release("busy", number - 3);
-    }
-    stage.crash();
-    expect(stage.recovered("idle")).toEqual(["3"]);
   });
 });

@@ -101,6 +101,23 @@ describe("invalid bytes", () => {
     );
   });
 
+  test("a message or record with a changed byte is malformed, or encodes to the same bytes", () => {
+    fc.assert(
+      fc.property(word, record, fc.nat(), fc.integer({ min: 1, max: 255 }), (message, one, at, bits) => {
+        const bent = (bytes: Uint8Array): Uint8Array =>
+          bytes.with(at % bytes.length, bytes[at % bytes.length]! ^ bits);
+        const { head, tail } = encoded(message);
+        const input = { head: bent(head), tail };
+        expect(reencoded(flat(input), () => flat(encoded(decoded(input))))).toEqual(flat(input));
+        const bytes = bent(flat(logCodec.encodeRecord(one)));
+        expect(reencoded(bytes, () => flat(logCodec.encodeRecord(logCodec.decodeRecord(bytes))))).toEqual(
+          bytes,
+        );
+      }),
+      { numRuns: 400 },
+    );
+  });
+
   test("random bytes give a message that encodes to the same bytes, or are malformed", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.uint8Array({ maxLength: 10 }), (head, tail) => {

@@ -123,7 +123,10 @@ describe.each([
   const vectors = messagesIn(at + logFile);
 
   test("every message has a vector", () => {
-    const kinds = logMessages.map(({ kind }) => kind).filter((kind) => hasMessage(version, kind));
+    const page = readFileSync(new URL("../../docs/wire.md", import.meta.url), "utf8");
+    const [table = ""] = /^\| 1 \| `preVoteRequest`[^]*?\n\n/m.exec(page) ?? [];
+    const rows = [...table.matchAll(/^\| \d+(²?) \| `(\w+)` \|/gm)];
+    const kinds = rows.filter(([, later]) => version > 1 || later === "").map(([, , kind]) => kind);
     expect(vectors.map(({ kind }) => kind)).toEqual(kinds);
   });
 

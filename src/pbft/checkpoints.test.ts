@@ -47,8 +47,11 @@ describe("a checkpoint", () => {
     const messages = new TestMember().messages;
     const members = [1, 2].map((place) => TestMember.woken({ place, messages }));
     const time = members[0]!.now.wall;
+    for (const sequence of [1, 2, 3]) {
+      const batch = members[0]!.batch(`at ${sequence}`);
+      for (const member of members) member.decide(sequence, batch);
+    }
     for (const [position, member] of members.entries()) {
-      member.decideThrough(3);
       const request = messages.request(0, "x", 100 + position);
       member.decide(4, { ...member.batch([request]), time });
     }
@@ -362,9 +365,10 @@ describe("a snapshot", () => {
 
   test("B17: does not replace the log until another member signed the same hash, because no member could install it", () => {
     const member = TestMember.woken({ limits: { logKeptBytesMax: 1, logTailBytesMax: 1 } });
-    member.decideThrough(4).stabilize(4);
-    member.takeSnapshot();
-    member.receive(0, member.messages.snapshot(0, 4, otherDigest)).clearSent();
+    for (const sequence of [4, 8]) {
+      member.decideThrough(sequence).stabilize(sequence).takeSnapshot();
+      member.receive(0, member.messages.snapshot(0, sequence, otherDigest)).clearSent();
+    }
     member.receive(3, { kind: "decisionsRequest", after: 0 as CheckpointProof["sequence"] });
     expect(member.sentOf("decisions", 3)[0]?.decisions[0]?.sequence).toBe(1);
     expect([member.sentOf("snapshotNews"), member.transfers]).toEqual([[], []]);

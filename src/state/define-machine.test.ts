@@ -322,6 +322,10 @@ describe("snapshots and digests of a custom machine", () => {
 
   it("S11: invalid snapshots are rejected, and leave the state unchanged", () => {
     const machine = machineFrom(bank);
+    machine.apply(
+      { name: "open", argument: { id: "a", owner: "ann" } },
+      { index: 1, time: 1, proposer: "ann", random: () => 0 },
+    );
     const before = hex(machine.digest());
     const whole = recut(machineFrom(bank).snapshot(), 1 << 16)[0]!;
     for (let length = 0; length < whole.byteLength; length++) {

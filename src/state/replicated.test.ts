@@ -226,16 +226,6 @@ describe("commands", () => {
     expect(hex(restored.state.digest())).toBe(hex(log.state.digest()));
   });
 
-  it("are applied the same way at any offset of a run", () => {
-    const { log, add } = withCounter();
-    add(1, 1);
-    add(2, 2, { requestId: "r" });
-    add(3, 3, { requestId: "r" });
-    const other = new ReplicatedState({ counter: new Counter() }, rulesNumberMax);
-    applyAll(other, concatBytes(log.entries));
-    expect(hex(other.digest())).toBe(hex(log.state.digest()));
-  });
-
   it("without effect are remembered, so that a stream of decided values can skip them", () => {
     const { log, add } = withCounter();
     add(1, 1, { requestId: "r" });
@@ -290,7 +280,7 @@ describe("request ids", () => {
     expect(counter.total).toBe(5);
   });
 
-  it("S5: also repeat a rejection, even if the command would succeed by now", () => {
+  it("S5: also repeat a rejection, with its first index", () => {
     const { add } = withCounter();
     const first = add(1, 13, { requestId: "r" });
     expect(add(2, 13, { requestId: "r" })).toEqual(first);

@@ -78,7 +78,8 @@ describe("an atomic change", () => {
     const expected = JSON.parse(JSON.stringify(plain)) as Record<string, unknown>;
     const { ["__proto__"]: own, ...rest } = done(change);
     expect(rest).toEqual(expected);
-    expect(own === Object.prototype || own === undefined || JSON.stringify(own) === '{"evil":1}').toBe(true);
+    expect(Object.getPrototypeOf(done(change))).toBe(Object.prototype);
+    expect(own).toEqual(_what === "__proto__" ? { evil: 1 } : Object.prototype);
   });
 
   it("is undone after any sequence of changes", () => {

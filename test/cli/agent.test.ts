@@ -101,7 +101,7 @@ describe("init and agent", { timeout: 60_000 }, () => {
     expect(leftBehind(join(place.folder, "a"))).toEqual([]);
   });
 
-  test("calls that time out are unknown, never failed: exit code 3; the same ids again decide nothing twice", async () => {
+  test("calls that time out are unknown, never failed: exit code 3", async () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "2");
     const { leader } = (await place.statusWithLeader()) as { leader: string };

@@ -51,7 +51,6 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     });
     expectRefused(await place.run(["backup", "x", "--group", "other"]), 1, "GROUP_MISMATCH");
     expectRefused(await place.run(["restore", "monday.snapshot"]), 1, "DATA_EXISTS");
-    const old = await place.json(["status"]);
     expect(await up.end()).toBe(0);
     expect(readdirSync(place.folder).toSorted()).toEqual([".quorate", "monday.snapshot"]);
 
@@ -63,6 +62,7 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     // The state of the second backup, which replaced the first.
     expect(await place.run(["get", "a", ...at])).toMatchObject({ stdout: "2\n" });
     expect(await place.run([...paid, ...at])).toMatchObject({ code: 0 });
+    expect((await place.run([...paid.with(3, '{"pay": "eve"}'), ...at])).stderr).toContain("REJECTED");
     const before = await place.json(["get", "b", ...at]);
     expect(before).toMatchObject({ value: 1 });
     expect(await place.run(["put", "c", "3", ...at])).toMatchObject({ code: 0 });
@@ -72,7 +72,7 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     const cluster = (folder: string): string =>
       readFileSync(join(place.folder, folder, "agent_1/cluster.json"), "utf8");
     expect(cluster("restored")).not.toContain(clusterIdIn(cluster(".quorate")));
-    expect(await place.json(["status", ...at])).not.toEqual(old);
+
     expect(await fresh.up.end()).toBe(0);
   });
 

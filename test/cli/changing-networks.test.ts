@@ -62,9 +62,7 @@ test("clients leave a leader that is cut off from the others, and afterwards it 
   for (const name of names) expect(says(name, "is dead", said.get(name))).toBe(false);
 }, 180_000);
 
-test("three agents that all get new addresses at once go on, and the doctor finds no problem", async ({
-  skip,
-}) => {
+test("three agents that all get new addresses at once go on, and status shows them", async ({ skip }) => {
   const why = missingForMachines();
   skip(why !== undefined, why);
   await using place = new Workplace();

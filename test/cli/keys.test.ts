@@ -112,8 +112,9 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     for (const file of ["new/c.pem", "new/authority.crt"])
       expect(readFileSync(file, "utf8")).toContain(readFileSync("certificate.pem", "utf8"));
     expect(await place.run(["keys", "--in", "new", "--trust", "certificate.pem"])).toMatchObject({ code: 2 });
-    const none = await place.run(["keys", "b", "--in", "new", "--trust", ".gitignore"]);
+    const none = await place.run(["keys", "b", "--in", "new", "--trust", "new/.gitignore"]);
     expect(none.code).toBeGreaterThan(0);
+    expect(none.stderr).toContain("has no certificate of an authority");
   });
 
   test("without --trust, a note names the files that lose an authority", async () => {

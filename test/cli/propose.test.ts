@@ -102,5 +102,6 @@ describe("propose", { timeout: 60_000 }, () => {
         stdout: "decided: 7\n",
       });
     }
+    expect((await place.run(["propose", "8", "--request-id", "once"])).stderr).toContain("REJECTED");
   });
 });

@@ -29,7 +29,7 @@ describe("the README", { timeout: 60_000 }, () => {
 
   test("the npm commands that it names exist", () => {
     const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { scripts: object };
-    for (const [, name = ""] of readme.matchAll(/npm (?:run )?(start|test|check)\b/g))
+    for (const [, name = ""] of readme.matchAll(/npm (?:run |(?=start\b|test\b))([\w:-]*\w)/g))
       expect(scripts).toHaveProperty(name);
   });
 

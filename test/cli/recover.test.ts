@@ -1,5 +1,5 @@
 /** Goal: a group that has lost its quorum for good continues from one survivor's disk, and no old member can rejoin it. Method: three real agents, two of whose folders are deleted. */
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -227,5 +227,6 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     await using place = new Workplace();
     const { code, stderr } = await place.run(["recover", "--data", ".", "--force"]);
     expect([code, stderr]).toEqual([2, expect.stringContaining("is not an agent's folder")]);
+    expect(readdirSync(".")).toEqual([]);
   });
 });

@@ -48,7 +48,7 @@ describe("quorate sim --workers", { timeout: 60_000 }, () => {
     // By now the children send results all the time, so one is in flight at Ctrl-C.
     await sleep(1500);
     expect(await running.end()).toBe(0);
-    expect(running.stderr).not.toContain("wrong");
+    expect(running.stderr).not.toMatch(/Internal error|EPIPE|    at /);
     expect(running.stdout).toMatch(/\d+ seeds? from \d+ on until Ctrl-C: 0 failures/);
   });
 });

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
-import { Workplace, allGone, leftBehind, root } from "./harness.ts";
+import { isAlive, Workplace, allGone, leftBehind, root } from "./harness.ts";
 
 const lines = [
   /^▸ 4 agents, 4 processes, data in \.quorate\/ +pids (\d+) (\d+) (\d+) (\d+)$/,
@@ -123,10 +123,11 @@ describe("the tour", { timeout: 90_000 }, () => {
 
   test("agents of another process are left alone", async () => {
     await using place = new Workplace();
-    const { up } = await place.up("--agents", "4");
+    const { up, pids } = await place.up("--agents", "4");
     const running = await place.run(["tour"]);
     expect(running.code).toBe(1);
     expect(running.stderr).toContain("already running");
+    expect(pids.filter((pid) => isAlive(pid))).toHaveLength(4);
     await up.end();
   });
 

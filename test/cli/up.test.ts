@@ -80,6 +80,7 @@ describe("up", { timeout: 60_000 }, () => {
 
     // A terminal sends SIGINT to every process of the group, so the agents get it as well.
     for (const pid of pids) process.kill(pid, "SIGINT");
+    await place.json(["put", "after", "1"]);
     expect(pids.every((pid) => isAlive(pid))).toBe(true);
     expect(await up.end("SIGINT")).toBe(0);
     await allGone(pids);

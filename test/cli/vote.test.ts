@@ -56,6 +56,8 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       const steps = commands.map(async (words) =>
         place.run(["vote", ...words, "--timeout", "20s", "--json"]),
       );
+      // Once one ballot is counted, the others are under way.
+      if (steps.length > 1) await Promise.race(steps);
       process.kill(agents.find(({ id }) => id === leader)!.pid, "SIGKILL");
       for (const { code, stdout, stderr } of await Promise.all(steps)) {
         expect({ code, stderr }).toMatchObject({ code: 0 });

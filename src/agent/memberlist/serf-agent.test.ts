@@ -212,7 +212,10 @@ test("an agent advertises its address as peers spell it", async () => {
 test("an agent with an IPv6 socket sends datagrams to IPv4 peers", async ({ skip }) => {
   const first = await start("first");
   const options = { listen: "[::ffff:127.0.0.1]:0", advertise: "127.0.0.1:0", join: [first.address] };
-  await start("second", { ...options, onQuery: () => "well" }).catch(() => skip("no IPv6"));
+  await start("second", { ...options, onQuery: () => "well" }).catch((error: { code: string }) => {
+    if (error.code !== "ADDRESS_IN_USE") throw error;
+    return skip("no IPv6");
+  });
   await first.joined();
   expect(await first.ask("how", "", { names: ["second"], timeoutMs: 3000 })).toHaveLength(1);
 });

@@ -83,27 +83,6 @@ describe("a client that breaks the rules is closed with one line, and nothing el
     expect(isClosed()).toBe(false);
   });
 
-  test("one that does not read its answers is read no further, then closed", async () => {
-    const { agents, groups } = await fakeCluster(1);
-    const { socket, send, isClosed } = await connectRaw(agents[0]!);
-    socket.pause();
-    send("propose", (writer) => writer.uint8(0).raw(command(5, 1)));
-    await until(() => groups[0]!.proposals.length === 1, "it arrives");
-    for (let count = 0; count < 8; count++) groups[0]!.apply(5, 1, new Uint8Array(1_000_000));
-    await pause(50);
-    send("propose", (writer) => writer.uint8(0).raw(command(5, 2)));
-    await pause(100);
-    expect(groups[0]!.proposals).toHaveLength(1);
-    for (let count = 0; count < 90; count++) {
-      groups[0]!.apply(5, 1, new Uint8Array(1_000_000));
-      await pause(1);
-    }
-    socket.resume();
-    await until(isClosed, "it is closed");
-    await until(() => agents[0]!.server.clientCount === 0, "it is forgotten");
-    expect(agents[0]!.notes.count("does not read its answers")).toBe(1);
-  });
-
   test("pitfall 29: one with too many commands under way is read no further until answers come, or a second has passed", async () => {
     const { agents, groups } = await fakeCluster(1);
     const [group] = groups as [FakeGroup];

@@ -68,17 +68,18 @@ describe("a client that reads slowly", () => {
     },
   );
 
-  test.each(["later", "query"] as const)(
-    "has at most 16 restarted at a time, except long polls: %s",
-    (how) => {
-      const client = new Client();
-      client.unread = 10;
-      for (const number of numbers) client.ask(number, how);
-      expect(client.most).toBe(0);
-      client.read();
-      expect(client.most).toBe(16);
-    },
-  );
+  test.each([
+    ["later", 16],
+    ["query", 16],
+    ["canBeTakenBack", 100],
+  ] as const)("has at most 16 restarted at a time, except long polls: %s", (how, most) => {
+    const client = new Client();
+    client.unread = 10;
+    for (const number of numbers) client.ask(number, how);
+    expect(client.most).toBe(0);
+    client.read();
+    expect(client.most).toBe(most);
+  });
 
   test("gets no answers to cancelled requests", () => {
     const client = new Client();

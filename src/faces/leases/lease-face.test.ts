@@ -503,7 +503,7 @@ describe("a lease", () => {
 
 describe("a resource that checks tokens", () => {
   it.each(seedsTo(12))(
-    "S18, S20: never accepts a write of an earlier holder, whichever clients are paused or cut off; seed %i",
+    "S18, S20: gets no write from an earlier holder that checks its signal, whichever clients are paused or cut off; seed %i",
     async (seed) => {
       const { small, join } = world();
       const prng = new Prng(seed);
@@ -520,7 +520,7 @@ describe("a resource that checks tokens", () => {
           for (let count = prng.between(1, 5); count > 0; count--) {
             await new Promise<void>((resolve) => holder.clock.after(prng.between(10, 2000), resolve));
             if (lease.signal.aborted) break;
-            resource.write(name, lease.token);
+            expect(resource.write(name, lease.token)).toBe(true);
           }
           held.delete(name);
           await lease.release();

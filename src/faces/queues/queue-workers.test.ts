@@ -263,7 +263,7 @@ describe("a task", () => {
     expect(await during(1000, task!.acknowledge())).toBe(true);
   });
 
-  it("is shown as ready once its claim has expired, even if no worker has asked for it since", async () => {
+  it("is shown as a dead letter once its last claim has expired, even if no worker has asked for it since", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
     await during(100, ann.queues.enqueue("mail", "a letter", { attemptsMax: 1 }));

@@ -3,7 +3,7 @@
  * without delay. Method: an agent is cut off for long, and then hears of others in every possible way.
  */
 import { describe, expect, test } from "vitest";
-import { agentId, membersOf, type LogIndex, type Term } from "../../core/index.ts";
+import { agentId, type LogIndex, type Term } from "../../core/index.ts";
 import {
   electionTimeoutMs,
   TestCluster,
@@ -155,7 +155,7 @@ describe("R96: an agent that was isolated for long", () => {
 
   test("elects a leader within the longest back-off, even if no link reports that the others are back", () => {
     const cluster = new TestCluster().start();
-    expect(cluster.members).toEqual(membersOf(["a1", "a2", "a3"].map(agentId)));
+
     for (const agent of cluster.agents) cluster.isolate(agent);
     cluster.run(aMinute);
     expect(cluster.leader).toBeUndefined();

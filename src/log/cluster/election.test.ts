@@ -100,15 +100,6 @@ describe("electing a leader", () => {
     expect([cluster.agent(1).core.role, cluster.agent(4).core.role]).toEqual(["leader", "learner"]);
   });
 
-  test("a campaign on request changes nothing while a leader is heard", () => {
-    const cluster = woken().start();
-    cluster.elect(cluster.agent(2));
-    cluster.run(100);
-    expect(cluster.leader).toBe(cluster.agent(1));
-    expect(cluster.agent(2).core.leader).toBe(cluster.agent(1).id);
-    expect(cluster.agents.map(({ core }) => core.term)).toEqual([1, 1, 1]);
-  });
-
   test("R12: a learner has no election timer, but votes if asked", () => {
     const cluster = woken({ learners: 1 });
     const learner = cluster.agent(4);

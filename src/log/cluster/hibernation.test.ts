@@ -356,7 +356,7 @@ describe("R50: a follower sleeps only if it has everything", () => {
     cluster.run(1);
     expect(follower.core.lastIndex).toBe(2);
     expect(follower.core.commitIndex).toBe(1);
-    question(cluster, 1);
+    question(cluster, 2);
     expect(sleeps(follower)).toBe(false);
   });
 

@@ -442,7 +442,8 @@ describe("a snapshot from a peer", () => {
 
   test("R2: one of a later term ends the current term and any candidacy", () => {
     const { cluster, left, file } = snapshotFor();
-    cluster.step(left, (core, out) => core.campaign(cluster.now, out));
+    cluster.tell(left, "a1", { kind: "campaignNow", term: 1 as Term });
+    expect(left.core.role).toBe("candidate");
     cluster.snapshots.arrive(left, a1, asOfTerm(cluster, file, 4));
     expect(left.core).toMatchObject({ role: "follower", term: 4, votedFor: undefined });
     cluster.sync(left);

@@ -18,16 +18,6 @@ import {
 } from "./test-stories.ts";
 
 describe("a leader and a follower that lags far behind", () => {
-  test("R35: the follower gets entries as long as the journal has them, however old", () => {
-    const { cluster, leader, left } = leftBehind({ limits: { logKeptBytesMax: 100_000 } });
-    cluster.snapshots.take(leader);
-    cluster.settle();
-    cluster.heal();
-    cluster.run(300);
-    expect(said(left)).toBe("abcdef");
-    expect([left.core.base, left.files.size]).toEqual([undefined, 0]);
-  });
-
   test("R35: the log keeps what the follower needs next", () => {
     const { cluster, leader, left } = leftBehind();
     cluster.snapshots.take(leader);

@@ -139,7 +139,7 @@ describe("R53: events that may change something", () => {
     cluster.tell(leader, "a2", { kind: "heartbeatAnswer", term: 1 as Term, round: 1 });
     cluster.tell(leader, "a2", { kind: "hibernating", term: 1 as Term, last: 1 as LogIndex });
     cluster.tell(follower, "a1", { kind: "commit", term: 1 as Term, commit: 1 as LogIndex });
-    expect(sleeps(follower)).toBe(true);
+    expect([leader, follower].map(sleeps)).toEqual([true, true]);
     cluster.run(1000);
     const strange = preVoteRequestOf(7, [99, 6]);
     for (const agent of [leader, follower]) {
@@ -207,6 +207,8 @@ describe("proposals and reads after a sleep", () => {
     const cluster = asleep();
     const leader = cluster.agent(1);
     cluster.read(leader);
+    // The last round before the hibernation.
+    cluster.tell(leader, "a2", { kind: "heartbeatAnswer", term: 1 as Term, round: 2 });
     expect(leader.eventsOf("readable")).toEqual([]);
     cluster.settle();
     expect(leader.eventsOf("readable")).toHaveLength(1);
@@ -216,10 +218,12 @@ describe("proposals and reads after a sleep", () => {
     const cluster = asleep();
     const leader = cluster.agent(1);
     cluster.run(5000);
+    cluster.isolate(leader);
     cluster.propose(leader, "x");
-    cluster.run(heartbeatMs);
+    cluster.run(250);
     expect(leader.core.role).toBe("leader");
-    expect(texts(leader.committed)).toEqual(["x"]);
+    cluster.run(150);
+    expect(leader.core.role).toBe("follower");
   });
 });
 
