@@ -45,6 +45,14 @@ export interface WorkOptions {
 const retryMsDefault = 1000;
 /** Pause after an error that may be temporary. */
 const pausedMs = 1000;
+/**
+ * A single worker claims ahead after a task that took less than this, and so does about 1.5 times as many. After a longer one it
+ * gains little, and the group may have stalled meanwhile: if the worker is then killed, the next task loses an attempt.
+ *
+ * Many workers share syncs anyway. For them it doubles the unanswered commands: claims expire under overload, and the answers with
+ * large tasks push those to acknowledgements out of the session.
+ */
+const quickTaskMs = 10;
 
 const checkWorkOptions = checker("work", "{ concurrency: 4, signal }", {
   concurrency: (count, name) => checkWhole(name, count ?? 1, 1, limits.sessionUnsettledMax),
@@ -145,7 +153,7 @@ async function doOneByOne<V extends Json>(
       else if (task === undefined) await claims.parked;
       else {
         idle.gotTask();
-        await attempt(work, task, claims);
+        await attempt(work, task, claims, clock);
       }
     } catch (error) {
       if (isOver()) return;
@@ -157,17 +165,19 @@ async function doOneByOne<V extends Json>(
 }
 
 async function attempt<V extends Json>(
-  { run, retryMs, signal, onError }: Work<V>,
+  { run, concurrency, retryMs, signal, onError }: Work<V>,
   task: HeldTask<V>,
   claims: WorkerClaims<V>,
+  clock: FaceClock,
 ): Promise<void> {
+  const begunAtMs = clock.nowMs();
   let hasRun = false;
   try {
     await run(task);
     hasRun = true;
     const wasEnded = task.isEnding;
     const acknowledged = task.acknowledge();
-    claims.claimAhead();
+    if (concurrency === 1 && clock.nowMs() - begunAtMs < quickTaskMs) claims.claimAhead();
     if (!(await acknowledged) && !wasEnded) throw task.signal.reason;
   } catch (error) {
     const reason = thrownMessage(error);

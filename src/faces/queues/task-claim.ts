@@ -170,8 +170,13 @@ export class TaskClaim<V extends Json> {
     if (client.closedBecause !== undefined) return undefined;
     const requestId = hasUnknownOutcome(error) ? (error.requestId ?? "") : "";
     const again = { ...ordinaryCall, requestId };
+    const { name, worker, takesOne } = this.#argument;
+    // If this fails, the place in line expires soon.
+    const leave = async (): Promise<unknown> =>
+      this.#table.commandWithClaim("leave", { name, worker, takesOne }, ordinaryCall).catch(ignore);
     try {
-      if (requestId !== "") await this.#declineAnswerTo(again);
+      // A stalled agent may read our claim only after this process has ended. A `leave` right behind it returns the task (S25).
+      if (requestId !== "") await Promise.all([leave(), this.#declineAnswerTo(again)]);
     } catch {
       // The claim may still be applied after the outage (S25). Keep asking in the background, so that the process can end.
       void this.#declineAnswerTo({ ...again, isInBackground: true })
@@ -179,9 +184,7 @@ export class TaskClaim<V extends Json> {
         .then(() => this.#leave());
       return undefined;
     }
-    const { name, worker, takesOne } = this.#argument;
-    // If this fails, the place in line expires soon.
-    await this.#table.commandWithClaim("leave", { name, worker, takesOne }, ordinaryCall).catch(ignore);
+    await leave();
     return undefined;
   }
 

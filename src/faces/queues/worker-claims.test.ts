@@ -1,7 +1,5 @@
 /** Goal: a worker claims its next task with the acknowledgement, and leaves nothing behind. Method: real handles and state in simulated time. */
 import { describe, expect, it } from "vitest";
-import { limits } from "../../core/limits.ts";
-import { FakeClock, settle } from "../test-clock.ts";
 import type { HeldTask, Task } from "./held-task.ts";
 import { IdleWorkers } from "./idle-workers.ts";
 import { world } from "./test-workers.ts";
@@ -52,22 +50,38 @@ describe("a worker", () => {
     },
   );
 
-  it("whose onError throws returns the task that it claimed ahead", async () => {
-    const { small, ann, bob, during } = await withTasks(2);
-    const run = async ({ id, token }: Task<string>): Promise<void> => {
-      ann.isStopped = true;
-      // The task expires and is done elsewhere, so the acknowledgement fails.
-      await new Promise<void>((resolve) => small.after(2000, resolve));
-      const again = await bob.queues.claim("mail");
-      expect([again?.id, again!.token > token, await again?.acknowledge()]).toEqual([id, true, true]);
-      ann.isStopped = false;
+  it.each([
+    ["after a quick task", 1, 0, 1],
+    ["not after a slow one", 1, 100, 0],
+    ["not if there are several", 2, 0, 0],
+  ])("claims ahead %s", async (_when, concurrency, taskMs, claimed) => {
+    const { small, ann, bob, during } = await withTasks(2, "one key");
+    const run = async (): Promise<void> => {
+      if (taskMs > 0) await new Promise<void>((resolve) => small.after(taskMs, resolve));
+      // Its next batch leaves, but it hears nothing more.
+      small.after(0, () => {
+        ann.clock.tick();
+        ann.isStopped = true;
+      });
     };
-    const onError = (error: unknown): never => {
-      throw error;
-    };
-    const work = ann.queues.work("mail", run, { ttlMs: 1000, onError });
-    await expect(during(3000, work)).rejects.toMatchObject({ code: "LEASE_LOST" });
-    expect(await during(100, bob.queues.claim("mail"))).toMatchObject({ value: "1", attempt: 1 });
+    void ann.queues.work("mail", run, { concurrency });
+    await small.pass(500);
+    expect(await during(100, bob.queues.get("mail"))).toMatchObject({ claimed, ready: 1 - claimed });
+  });
+
+  it("that is stopped while its claim has no answer returns the task without hearing of it", async () => {
+    const { small, ann, bob, during } = await withTasks(1);
+    await during(100, ann.queues.enqueue("other", "opens the session"));
+    const ending = new AbortController();
+    ann.isStopped = true;
+    ann.queues.claim("mail", { signal: ending.signal }).catch(() => {});
+    for (const step of [() => {}, () => ending.abort()]) {
+      step();
+      await small.pass(0);
+      ann.clock.tick();
+      await small.pass(50);
+    }
+    expect(await during(2000, bob.queues.claim("mail", { timeoutMs: 100 }))).toMatchObject({ attempt: 1 });
   });
 
   it("that ends after it got a task ahead returns it", async () => {
@@ -79,20 +93,5 @@ describe("a worker", () => {
     await small.pass(100);
     await during(100, claims.end());
     expect(await during(100, bob.queues.claim("mail"))).toMatchObject({ value: "0", attempt: 1 });
-  });
-
-  it("that ends while it is parked passes its wake-up on", async () => {
-    const idle = new IdleWorkers(new FakeClock());
-    let isOtherAwake = false;
-    void idle.park().then(() => (isOtherAwake = true));
-    const claim: ClaimTask<string> = async (_want, onWait) =>
-      new Promise((resolve) => void onWait(() => resolve(undefined)));
-    const claims = new WorkerClaims({ ttlMs: 1000, signal: undefined }, claim, idle);
-    claims.claimAhead();
-    for (let count = 0; count < limits.queueWaitersMax; count++) idle.waits(() => {});
-    idle.wakeOne();
-    await claims.end();
-    await settle();
-    expect(isOtherAwake).toBe(true);
   });
 });

@@ -1,5 +1,5 @@
 /**
- * The claims of one worker of `work`. It sends the next claim together with an acknowledgement, so that both share one round trip
+ * The claims of one worker of `work`. It can send the next claim together with an acknowledgement, so that both share one round trip
  * and one sync. The session keeps them in order, so the worker does not hold two tasks unless the acknowledgement fails.
  */
 import { limits } from "../../core/limits.ts";
@@ -24,13 +24,11 @@ export class WorkerClaims<V extends Json> {
   /** Set when a claim was stopped because enough other workers wait. Resolves once this one is needed. */
   parked: Promise<void> | undefined;
   readonly #end: AbortController;
-  readonly #idle: IdleWorkers;
   readonly #claim: () => Promise<HeldTask<V> | undefined>;
   #ahead: Promise<HeldTask<V> | undefined> | undefined;
 
   constructor({ ttlMs, signal }: Omit<Want, "timeoutMs">, claim: ClaimTask<V>, idle: IdleWorkers) {
     this.#end = controllerUnder(signal);
-    this.#idle = idle;
     const want = { ttlMs, signal: this.#end.signal, timeoutMs: limits.callTimeoutMsMax };
     const onWait: OnWait = (stop) =>
       idle.waits(() => {
@@ -53,11 +51,10 @@ export class WorkerClaims<V extends Json> {
     this.#ahead.catch(ignore);
   }
 
-  /** Returns a task that was claimed ahead, and passes on a wake-up that is meant for this worker. */
+  /** Returns a task that was claimed ahead. */
   async end(): Promise<void> {
     this.#end.abort();
     const task = await this.#ahead?.catch(ignore);
     if (task?.isEnding === false) await task.decline();
-    void this.parked?.then(() => this.#idle.wakeOne());
   }
 }
