@@ -98,7 +98,7 @@ export class TaskClaim<V extends Json> {
     // Unless the caller gets a task, leave the queue, so that no task is handed to a worker that is gone.
     const left = waiting.then(
       async (task) => task ?? this.#leave(),
-      async (error: unknown) => this.#leave(error),
+      async (error: unknown) => this.#leave(error, onWait === undefined ? "caller" : "worker"),
     );
     const cancelTask = client.beforeClosing(async () => {
       both?.abort();
@@ -165,7 +165,7 @@ export class TaskClaim<V extends Json> {
    * Leaves the queue. If the claim got no answer (`error`), the group may have handed us a task: ask again with the
    * same request id, and return it.
    */
-  async #leave(error?: unknown): Promise<undefined> {
+  async #leave(error?: unknown, of?: "caller" | "worker"): Promise<undefined> {
     const { client } = this.#table;
     if (client.closedBecause !== undefined) return undefined;
     const requestId = hasUnknownOutcome(error) ? (error.requestId ?? "") : "";
@@ -175,8 +175,9 @@ export class TaskClaim<V extends Json> {
     const leave = async (): Promise<unknown> =>
       this.#table.commandWithClaim("leave", { name, worker, takesOne }, ordinaryCall).catch(ignore);
     try {
-      // A stalled agent may read our claim only after this process has ended. A `leave` right behind it returns the task (S25).
-      if (requestId !== "") await Promise.all([leave(), this.#declineAnswerTo(again)]);
+      // A stalled agent may read a worker's claim only after its process has ended. A `leave` right behind it returns the task (S25).
+      // Other callers may claim in a loop: each of those claims would get the task, and fill the session with answers.
+      if (requestId !== "") await Promise.all([of === "worker" && leave(), this.#declineAnswerTo(again)]);
     } catch {
       // The claim may still be applied after the outage (S25). Keep asking in the background, so that the process can end.
       void this.#declineAnswerTo({ ...again, isInBackground: true })

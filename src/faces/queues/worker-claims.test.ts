@@ -74,7 +74,7 @@ describe("a worker", () => {
     await during(100, ann.queues.enqueue("other", "opens the session"));
     const ending = new AbortController();
     ann.isStopped = true;
-    ann.queues.claim("mail", { signal: ending.signal }).catch(() => {});
+    void ann.queues.work("mail", () => {}, { signal: ending.signal });
     for (const step of [() => {}, () => ending.abort()]) {
       step();
       await small.pass(0);
