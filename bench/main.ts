@@ -2,6 +2,7 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { chmodSync, existsSync } from "node:fs";
 import { availableParallelism, cpus, tmpdir } from "node:os";
+import { wholeNumber } from "../src/cli/options.ts";
 import { counted } from "../src/platform/numbers.ts";
 import { benchByzantine } from "./byzantine.ts";
 import { benchCoding } from "./coding.ts";
@@ -92,17 +93,14 @@ function positive(text: string): number {
   return number;
 }
 
-function count(text: string): number {
-  if (!/^[1-9]\d*$/.test(text.trim())) throw new InvalidArgumentError("Give a whole number above 0.");
-  return Number(text);
-}
+const count = wholeNumber(1);
 
 const program = new Command("npm run bench --")
   .description("Measures what is fast here and now, and prints a table for each part.")
   .argument("[parts...]", `which of ${parts.join(", ")}`, [...parts])
   .addOption(
     new Option("--clients <counts>", "concurrent callers, one row each")
-      .argParser((text) => text.split(",").map(count))
+      .argParser((text) => text.split(",").map((one) => count(one.trim())))
       .default([1, 16, 64, 256, 1000], "1,16,64,256,1000"),
   )
   .option("--seconds <n>", "how long each measurement runs", positive, 2)

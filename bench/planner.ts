@@ -56,8 +56,7 @@ export async function benchPlannerReal(folder: string, progress: (line: string) 
     ["paxos", 3],
     ["pbft", 4],
   ] as const) {
-    const cluster = await startQuorate(folder, { mechanism, count, flags: ["--gossip", "lan"] });
-    await using _ = { [Symbol.asyncDispose]: async () => cluster.stop() };
+    await using cluster = await startQuorate(folder, { mechanism, count, flags: ["--gossip", "lan"] });
     await using counted = await startCounted(folder, mechanism, count);
     await using processes = new Clients(cluster.addresses);
     await using inProcess = new Clients(counted.addresses);

@@ -6,6 +6,7 @@ import type { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { abortedError, asUnknownOutcome, hasUnknownOutcome } from "../faces/call.ts";
 import { type CheckedCall, ordinaryCall, undoingCall } from "../faces/options.ts";
+import { checkReason } from "../faces/queues/held-task.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, undoneError, waiterTtlMs } from "./claims.ts";
@@ -235,7 +236,7 @@ export const queueRoutes: readonly Route[] = [
         const name = table.named(request.path.name);
         const details = command === "extend" ? { ttlMs: request.query.ttl } : {};
         const argument: { name: string; reason?: string } = { name, ...request.body, ...details };
-        if (argument.reason) argument.reason = argument.reason.slice(0, limits.rejectionCharactersMax);
+        if (argument.reason) argument.reason = checkReason(argument.reason);
         const { answer } = await table.command<HeldAnswer>(command, argument, checkedCall(request));
         if (answer.kind === "held")
           return { name, id: request.body.id, token: request.body.token, ...details };

@@ -85,6 +85,7 @@ function read({ head, tail }: Pick<Vector, "head" | "tail">, version: WireVersio
 }
 
 /** With everything that the newest version has. */
+const page = readFileSync(new URL("../../docs/wire.md", import.meta.url), "utf8");
 const logMessages = messagesIn(folder + logFile);
 const transferMessages = messagesIn(folder + transferFile);
 
@@ -123,7 +124,6 @@ describe.each([
   const vectors = messagesIn(at + logFile);
 
   test("every message has a vector", () => {
-    const page = readFileSync(new URL("../../docs/wire.md", import.meta.url), "utf8");
     const [table = ""] = /^\| 1 \| `preVoteRequest`[^]*?\n\n/m.exec(page) ?? [];
     const rows = [...table.matchAll(/^\| \d+(²?) \| `(\w+)` \|/gm)];
     const kinds = rows.filter(([, later]) => version > 1 || later === "").map(([, , kind]) => kind);
@@ -192,7 +192,6 @@ test("R22: a message that a peer's version lacks is neither sent nor accepted", 
 });
 
 test("what later versions added is in docs/wire.md, and nothing else", () => {
-  const page = readFileSync(new URL("../../docs/wire.md", import.meta.url), "utf8");
   const section = page.slice(page.indexOf("\n## Versions"), page.indexOf("\n## Handshake"));
   const rows = [...section.matchAll(/^\| `([^`]+)` \| (\d+) \|/gm)].map(([, name, since]) => [
     name,

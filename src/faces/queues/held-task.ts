@@ -58,7 +58,8 @@ export function checkTaskTtlMs(ttlMs: unknown): number {
   return checkTtlMs(ttlMs ?? ttlMsDefault);
 }
 
-function checkReason(reason: unknown): string {
+/** Cuts it to the length that the queue accepts. Throws `BAD_OPTION`. */
+export function checkReason(reason: unknown): string {
   if (typeof reason === "string") return reason.slice(0, limits.rejectionCharactersMax);
   throw badOption(`reason is ${shown(reason)}.`, "Give a text: why the task was not done.");
 }
