@@ -1,4 +1,5 @@
 /** Writes small files atomically: after a power failure they are either complete or absent. */
+import { randomBytes } from "node:crypto";
 import {
   closeSync,
   existsSync,
@@ -22,6 +23,18 @@ import { notDone, type QuorateError } from "../core/errors.ts";
 export function writeFileDurably(path: string, text: string, mode: number, temporary = `${path}.new`): void {
   writeSynced(temporary, text, mode);
   renameDurably(temporary, path);
+}
+
+/** Like {@link writeFileDurably}, but throws `DATA_EXISTS` if the file exists, also if another process is just creating it. */
+export function createFileDurably(path: string, text: string, mode: number): void {
+  const temporary = `${fileBehind(path)}.part-${randomBytes(4).toString("hex")}`;
+  try {
+    writeSynced(temporary, text, mode);
+    renameNew(temporary, path);
+  } finally {
+    rmSync(temporary, { force: true });
+  }
+  syncFolder(dirname(path));
 }
 
 /** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */

@@ -1,10 +1,9 @@
 /** The file with which a client signs statements and ballots: an Ed25519 private key, as PEM. */
-import { createPrivateKey, generateKeyPairSync, randomBytes } from "node:crypto";
-import { readFileSync, rmSync } from "node:fs";
-import { dirname } from "node:path";
+import { createPrivateKey, generateKeyPairSync } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { badOption } from "../core/arguments.ts";
 import { signerOf, type Signer } from "../platform/cryptography.ts";
-import { fileBehind, renameNew, syncFolder, writeSynced } from "./durable-file.ts";
+import { createFileDurably } from "./durable-file.ts";
 
 /** Throws `BAD_OPTION`. */
 export function readSigningKey(path: string): Signer {
@@ -23,15 +22,8 @@ export function readSigningKey(path: string): Signer {
   }
 }
 
-/** Fails if the file exists. Renames a finished draft: otherwise a crash could leave an empty file, which looks like a damaged key. */
+/** Throws `DATA_EXISTS` if the file exists. */
 export function createSigningKey(path: string): void {
   const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-  const temporary = `${fileBehind(path)}.part-${randomBytes(4).toString("hex")}`;
-  try {
-    writeSynced(temporary, pem.toString(), 0o600);
-    renameNew(temporary, path);
-  } finally {
-    rmSync(temporary, { force: true });
-  }
-  syncFolder(dirname(path));
+  createFileDurably(path, pem.toString(), 0o600);
 }

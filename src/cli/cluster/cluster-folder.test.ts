@@ -76,11 +76,11 @@ test.each([
 
 test("keys and their authority survive a power failure once they were created", async () => {
   const path = (folder: string): string => join(folder, "secret", "keys");
-  const hasAuthority = (folder: string): boolean => existsSync(join(path(folder), "authority.pem"));
+  const authority = (folder: string): string => readFileSync(join(path(folder), "authority.pem"), "utf8");
   await expectWholeOrAsBefore({
     given: async (folder) => makeKeys(path(folder), { names: ["a"], isAgent: true }),
     work: async (folder) => makeKeys(path(folder), { names: ["b"], isAgent: true }),
-    found: (folder) => [hasAuthority(folder), keysIn(path(folder)).map(({ name }) => name)],
+    found: (folder) => [authority(folder), keysIn(path(folder)).map(({ name }) => name)],
   });
 });
 
@@ -102,11 +102,15 @@ test("keys that we may not look for are not taken for missing ones", () => {
   expect(() => whileFailing("statSync", "EACCES", () => keysIn(folder))).toThrow("may not use it");
 });
 
-test("keys for two clients can be made at the same time", async () => {
+test("two commands that make the first keys at the same time share one authority", async () => {
   const folder = temporaryFolder();
-  await makeKeys(folder, { names: ["a"], isAgent: true });
-  await Promise.all(["b", "c"].map(async (name) => makeKeys(folder, { names: [name], isAgent: false })));
-  expect(keysIn(folder).map(({ name }) => name)).toEqual(["a", "b", "c"]);
+  const made = await Promise.all(
+    ["b", "c"].map(async (name) => makeKeys(folder, { names: [name], isAgent: false })),
+  );
+  expect(made.filter(({ newAuthority }) => newAuthority !== undefined)).toHaveLength(1);
+  const certificate = (file: string) => new X509Certificate(readFileSync(join(folder, file)));
+  for (const file of ["b.pem", "c.pem"])
+    expect(certificate(file).verify(certificate("authority.pem").publicKey)).toBe(true);
 });
 
 test("links to another disk are followed, and never replaced by an empty cluster", async () => {

@@ -4,8 +4,10 @@ import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
+import { QuorateError } from "../../core/errors.ts";
 import { isPresent } from "../../files/access.ts";
 import {
+  createFileDurably,
   makeFolderDurably,
   refuseExisting,
   renameDurably,
@@ -71,7 +73,6 @@ export async function makeKeys(
     if (replace !== true) refuseExisting(pathOf(folder, name));
     else requireSameParty(pathOf(folder, name), { name, isAgent });
   }
-  const isNew = !existsSync(pathOf(folder, authorityName));
   const others = alsoTrusted === undefined ? [] : authoritiesIn(alsoTrusted);
   if (others.length === 0 && alsoTrusted !== undefined) {
     throw refusal(
@@ -80,7 +81,8 @@ export async function makeKeys(
       "Name a file with one, like authority.pem.",
     );
   }
-  const authority = await authorityIn(folder);
+  const isNew = await createMissingAuthority(folder);
+  const authority = await Authority.read(readFileSync(pathOf(folder, authorityName), "utf8"));
   const authorityDaysLeft = (authority.endsAtMs - Date.now()) / dayMs;
   if (authorityDaysLeft < 0) {
     throw refusal(
@@ -180,11 +182,13 @@ export function keysIn(folder: string): readonly KeyFile[] {
   );
 }
 
-/** The folder's authority, or a new one if there are no keys at all. */
-async function authorityIn(folder: string): Promise<Authority> {
+/** Creates the authority of a folder without keys. False if it has one, also if another command was faster. */
+async function createMissingAuthority(folder: string): Promise<boolean> {
   const path = pathOf(folder, authorityName);
-  if (existsSync(path)) return Authority.read(readFileSync(path, "utf8"));
-  if (namesIn(folder).length > 0) {
+  // In this order, because another command creates the authority first and its keys afterwards.
+  const hasKeys = namesIn(folder).length > 0;
+  if (existsSync(path)) return false;
+  if (hasKeys) {
     throw refusal(
       "DATA_MISSING",
       `There are keys in ${folder}, but no ${authorityName}.pem, which signed them.`,
@@ -194,10 +198,15 @@ async function authorityIn(folder: string): Promise<Authority> {
   const authority = await Authority.make();
   makeFolderDurably(folder, 0o700);
   // Keys must not be committed to a repository. We leave a folder with other files alone.
-  if (readdirSync(folder).every((name) => name === ".gitignore.new"))
-    writeFileDurably(join(folder, ".gitignore"), "*\n", 0o644);
-  writeFileDurably(path, authority.pem, 0o600);
-  return authority;
+  if (readdirSync(folder).every((name) => name.startsWith(".gitignore.new")))
+    writeFileDurably(join(folder, ".gitignore"), "*\n", 0o644, join(folder, `.gitignore.new${process.pid}`));
+  try {
+    createFileDurably(path, authority.pem, 0o600);
+    return true;
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === "DATA_EXISTS") return false;
+    throw error;
+  }
 }
 
 /** Keeps a forgotten `--client` from turning a client's keys into an agent's, and `alice` from replacing `Alice`. */
