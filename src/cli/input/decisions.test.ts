@@ -333,13 +333,16 @@ describe("on disk", () => {
     expect(pieces).toBeLessThan(12);
   });
 
-  test("a file that changes after the check gives an unknown outcome", async () => {
-    const path = join(folder, "d.jsonl");
-    writeFileSync(path, "1\n2\n");
-    const decisions = await readDecisions(path);
-    writeFileSync(path, "1\nx\n");
-    expect(() => [...decisions]).toThrow(expect.objectContaining({ outcome: "unknown" }) as Error);
-  });
+  test.each(["1\nx\n", "1\n"])(
+    "a file that changes to %j after the check gives an unknown outcome",
+    async (text) => {
+      const path = join(folder, "d.jsonl");
+      writeFileSync(path, "1\n2\n");
+      const decisions = await readDecisions(path);
+      writeFileSync(path, text);
+      expect(() => [...decisions]).toThrow(expect.objectContaining({ outcome: "unknown" }) as Error);
+    },
+  );
 
   test("a folder is refused, and the error names it", async () => {
     await expect(readDecisions(folder)).rejects.toMatchObject({ code: "EISDIR", path: folder });

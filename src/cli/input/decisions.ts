@@ -107,7 +107,7 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
     : length === 1 && withoutId === 1 && fromLine === 1
       ? aboutList(last!)
       : undefined;
-  return { length, withoutId, note, [Symbol.iterator]: () => reportingChanges(read(), name) };
+  return { length, withoutId, note, [Symbol.iterator]: () => reportingChanges(read(), length, name) };
 }
 
 /** Warns if the only value is an array: it may be meant as many values. */
@@ -119,10 +119,16 @@ function aboutList({ value }: FileDecision): string | undefined {
 /** The file was checked, so an error now means that it has changed. Some decisions may be sent already. */
 function* reportingChanges(
   decisions: Iterable<FileDecision>,
+  length: number,
   name: string,
 ): Generator<FileDecision, void, undefined> {
   try {
-    yield* decisions;
+    let missing = length;
+    for (const decision of decisions) {
+      missing -= 1;
+      yield decision;
+    }
+    if (missing > 0) throw new Error("it has become shorter");
   } catch (cause) {
     const hint = "Some of it may be decided: `quorate log` shows what. Propose the rest with --from-line.";
     throw new QuorateError("BAD_VALUE", `${name} was changed while it was read.`, {
