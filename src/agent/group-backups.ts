@@ -2,6 +2,7 @@
 import { lostFileStart } from "../client/remote-backup.ts";
 import { unreachable } from "../core/assert.ts";
 import { limits } from "../core/limits.ts";
+import { startOfText } from "../core/text.ts";
 import type { HostedGroup, SnapshotTaken } from "../driver/hosted.ts";
 import { pieceCount, type FiledSnapshot } from "../journal/snapshot-format.ts";
 import type { SnapshotPiece } from "../journal/snapshot-reader.ts";
@@ -60,7 +61,7 @@ export class GroupBackups {
       case "nothing":
         return taken;
       case "failed":
-        return { kind: "failed", why: taken.error.message.slice(0, whyCharactersMax) };
+        return { kind: "failed", why: startOfText(taken.error.message, whyCharactersMax) };
       case "closed":
         return { kind: "refused", refusal: { kind: "closed" } };
       default:

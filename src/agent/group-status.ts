@@ -2,6 +2,7 @@
 import type { HostedGroup, HostedStatus } from "../driver/hosted.ts";
 import type { GroupStatus, RulesReport } from "../net/gateway.ts";
 import { oneLine } from "../platform/one-line.ts";
+import { startOfText } from "../core/text.ts";
 
 export function statusOf(hosted: HostedGroup, loggedMicros: number): GroupStatus {
   const status = hosted.status();
@@ -31,7 +32,7 @@ export function statusOf(hosted: HostedGroup, loggedMicros: number): GroupStatus
     digest: Buffer.from(hosted.digest()).toString("hex"),
     diskFull: status.diskFull,
     // A user's state machine may throw any text, and a status must stay small.
-    ...(snapshotFailure !== undefined && { snapshotFailure: oneLine(snapshotFailure.slice(0, 300)) }),
+    ...(snapshotFailure !== undefined && { snapshotFailure: oneLine(startOfText(snapshotFailure, 300)) }),
     ...(status.contradiction !== undefined && { contradiction: status.contradiction }),
     peers: status.peers.map(({ id, matched, mode, objectsAt }) => ({
       id,

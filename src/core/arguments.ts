@@ -4,6 +4,7 @@
  */
 import { QuorateError } from "./errors.ts";
 import { nearest } from "./nearest.ts";
+import { startOfText } from "./text.ts";
 
 /** The options that a function knows. The compiler compares the names with those of the type. */
 export interface OptionList<T> {
@@ -87,7 +88,7 @@ export function shown(value: unknown): string {
     case "string": {
       // Errors end up in logs, and a database's URL in the wrong place has its password.
       const text = value.replace(/(password ?=).*/is, "$1…").replace(/^([^/]*:\/\/)[^/:]*:.*@/s, "$1…@");
-      return text.length > 60 ? `${JSON.stringify(text.slice(0, 60))}…` : JSON.stringify(text);
+      return text.length > 60 ? `${JSON.stringify(startOfText(text, 60))}…` : JSON.stringify(text);
     }
     case "bigint":
       return `${value}n`;
@@ -120,7 +121,7 @@ export function thrownMessage(thrown: unknown): string {
   try {
     // Not `instanceof Error`: under Jest, the errors of Node's own modules come from another realm.
     const message = isRecord(thrown) ? messageIn(thrown) : undefined;
-    if (typeof message === "string") return message.slice(0, 200).replace(/[.\s]+$/, "");
+    if (typeof message === "string") return startOfText(message, 200).replace(/[.\s]+$/, "");
   } catch {
     // Fall through to a description of the value.
   }

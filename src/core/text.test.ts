@@ -9,6 +9,7 @@ import {
   isWellFormed,
   utf8BytesMax,
   utf8Length,
+  startOfText,
 } from "./text.ts";
 
 /** One to four bytes in UTF-8. fast-check's own Unicode strings take a second to set up. */
@@ -26,8 +27,32 @@ describe("text", () => {
     );
   });
 
+  it("is cut before a character that fits only in half", () => {
+    expect([0, 1, 2, 3, 4, 9].map((length) => startOfText("a😀b", length))).toEqual([
+      "",
+      "a",
+      "a",
+      "a😀",
+      "a😀b",
+      "a😀b",
+    ]);
+  });
+
   it("is decoded correctly as a name, whatever names are cached", () => {
-    const names = ["", "a", "aa", "aba", "aca", "abca", "aäa", "a\u00C3\u00A4a", "a".repeat(65), "é"];
+    // "aaaaaaaai" has the same place in the cache as "a".
+    const names = [
+      "",
+      "a",
+      "aaaaaaaai",
+      "aa",
+      "aba",
+      "aca",
+      "abca",
+      "aäa",
+      "a\u00C3\u00A4a",
+      "a".repeat(65),
+      "é",
+    ];
     for (const name of names.flatMap((one) => names.flatMap((other) => [one, other]))) {
       const bytes = encodeText(`<${name}>`);
       expect(decodeName(bytes, 1, bytes.length - 1)).toBe(name);

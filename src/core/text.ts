@@ -71,6 +71,11 @@ export function isWellFormed(text: string): boolean {
   return (text as string & { isWellFormed(): boolean }).isWellFormed();
 }
 
+/** At most the first `length` UTF-16 code units. Unlike `slice`, it never cuts an emoji in half, which UTF-8 could not represent. */
+export function startOfText(text: string, length: number): string {
+  return text.slice(0, (text.codePointAt(length - 1) ?? 0) > 0xffff ? length - 1 : length);
+}
+
 /** The text in `bytes[from … to)`. Throws {@link MalformedError} if they are not UTF-8. */
 export function decodeText(bytes: Uint8Array, from = 0, to: number = bytes.length): string {
   try {

@@ -1,5 +1,6 @@
 /** Reads what the page shows of a group's state, as plain rows: what waits for people, and who does what. */
 import { QuorateError } from "../core/errors.ts";
+import { startOfText } from "../core/text.ts";
 import { type MotionState, openMotions } from "../faces/votes/motion-face.ts";
 import { checkRead, type ReadCall } from "../faces/options.ts";
 import { activityIn, taskCounts } from "../faces/who.ts";
@@ -178,5 +179,5 @@ function blockedRow({ id, waitsFor }: TaskPlace, name: string): ActivityRow {
 
 function preview(value: Json): string {
   const text = typeof value === "string" ? value : JSON.stringify(value);
-  return text.length > valueCharactersMax ? `${text.slice(0, valueCharactersMax)}…` : text;
+  return text.length > valueCharactersMax ? `${startOfText(text, valueCharactersMax)}…` : text;
 }

@@ -1,5 +1,6 @@
 /** Parses and prints values. */
 import { parseJson, stringOrNumber } from "../../core/json-text.ts";
+import { startOfText } from "../../core/text.ts";
 import type { Json } from "../../state/index.ts";
 
 /** The value that is stored for a typed text. */
@@ -39,7 +40,7 @@ export function keptAsText(text: string, why: string): GivenValue {
 }
 
 function shortened(text: string): string {
-  return text.length > 60 ? `${text.slice(0, 60)}…` : text;
+  return text.length > 60 ? `${startOfText(text, 60)}…` : text;
 }
 
 const faults: Readonly<Record<string, string>> = {

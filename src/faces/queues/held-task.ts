@@ -2,6 +2,7 @@
 import { badOption, shown } from "../../core/arguments.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
+import { startOfText } from "../../core/text.ts";
 import type { ClaimAnswer, HeldAnswer, Json } from "../../state/index.ts";
 import { checker, checkWhole, ordinaryCall, undoingCall, type CheckedCall, type Checks } from "../options.ts";
 import type { Details, TableClient } from "../table-client.ts";
@@ -60,7 +61,7 @@ export function checkTaskTtlMs(ttlMs: unknown): number {
 
 /** Cuts it to the length that the queue accepts. Throws `BAD_OPTION`. */
 export function checkReason(reason: unknown): string {
-  if (typeof reason === "string") return reason.slice(0, limits.rejectionCharactersMax);
+  if (typeof reason === "string") return startOfText(reason, limits.rejectionCharactersMax);
   throw badOption(`reason is ${shown(reason)}.`, "Give a text: why the task was not done.");
 }
 

@@ -1,5 +1,6 @@
 /** A language model as a voter of a panel. Works with any server that implements OpenAI's chat completions API. */
 import { badOption, isRecord, shown } from "../../core/arguments.ts";
+import { startOfText } from "../../core/text.ts";
 import { checker, optional, type Checks } from "../options.ts";
 import type { Voter } from "./panel.ts";
 
@@ -57,7 +58,7 @@ export function modelVoter(options: ModelVoterOptions): Voter {
         : error;
     });
     const text = await response.text();
-    if (!response.ok) throw new Error(`${url} answers ${response.status}: ${text.slice(0, 200)}`);
+    if (!response.ok) throw new Error(`${url} answers ${response.status}: ${startOfText(text, 200)}`);
     return answerIn(text);
   };
 }
@@ -74,5 +75,5 @@ function answerIn(text: string): string {
   if (typeof ending === "string" && cutOff.test(ending)) throw new Error(`the answer was cut off: ${ending}`);
   const content: unknown = isRecord(message) ? message["content"] : undefined;
   if (typeof content === "string") return content;
-  throw new Error(`the server's answer has no text: ${text.slice(0, 200)}`);
+  throw new Error(`the server's answer has no text: ${startOfText(text, 200)}`);
 }
