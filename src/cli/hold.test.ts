@@ -17,7 +17,7 @@ async function endAfter(events: readonly Event[], exitCode: number): Promise<str
     if (events.join() === "expiry,interrupt") await untilInterrupted(signal);
   };
   const hold = new Hold("deploy", { signal: causes.expiry.signal }, regain, context);
-  hold.suspender.attach(new ProcessTree(false));
+  hold.suspender.attach(new ProcessTree(true));
   for (const event of events) {
     causes[event].abort();
     await setImmediate();

@@ -80,6 +80,7 @@ test("calls that run while the machine sleeps keep their changes", async () => {
   watch.begin("sed", "bob", undefined);
   watch.begin("edit", "ann", ["a"]);
   vi.setSystemTime(Date.now() + 100 * editMs);
+  vi.runOnlyPendingTimers();
   write("a");
   write("b");
   expect(await end("sed")).toEqual(["b by bob"]);

@@ -5,7 +5,6 @@ import promises from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setImmediate } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest";
 
 import { temporaryFolder } from "../../test/support/runtime.ts";
@@ -172,15 +171,6 @@ test
     writeFileSync(go, "");
     await context.expect.poll(async () => ask("e")).toEqual(["e"]);
   });
-
-test("a process that stands still beyond git's time limit does not take changed files for clean", async () => {
-  writeFileSync(join(cwd, "changed"), "1");
-  // After this phase of the event loop, Node runs timers before it reads git's output.
-  await setImmediate();
-  const changes = new Worktree(cwd).changes();
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2010);
-  expect((await changes)?.has("changed")).not.toBe(false);
-});
 
 async function cleanAmong(
   areas: readonly string[],

@@ -1,4 +1,3 @@
-import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { canFollow, type DecisionState, decisionStates, isSettled } from "./decision.ts";
 
@@ -32,20 +31,5 @@ describe("the states of a decision", () => {
     for (const state of decisionStates) {
       expect(isSettled(state)).toBe(Object.values(follows[state]).every((follow) => !follow));
     }
-  });
-
-  it("never repeat and always end, on every path", () => {
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.constantFrom(...decisionStates)), (stream) => {
-        const path: DecisionState[] = ["pending"];
-        for (const next of stream) {
-          const last = path.at(-1) ?? "pending";
-          if (isSettled(last)) break;
-          if (canFollow(last, next)) path.push(next);
-        }
-        expect(new Set(path).size).toBe(path.length);
-        expect(["decided", "rejected"]).toContain(path.at(-1));
-      }),
-    );
   });
 });

@@ -311,7 +311,10 @@ describe("a slice of a run", () => {
 
   it("has the requested entries, for every start and size", () => {
     for (let first = 10; first <= 14; first++) {
-      for (let bytesMax = 0; bytesMax <= run.bytes.byteLength + 1; bytesMax += 7) {
+      for (const bytesMax of [0, 1, 2, 3, 4, 5, 6].flatMap((count) => [
+        count * size,
+        (count + 1) * size - 1,
+      ])) {
         const slice = sliceRun(run, logIndex(first), bytesMax);
         const fitting = Math.min(15 - first, Math.max(1, Math.floor(bytesMax / size)));
         expect(slice.first).toBe(first);

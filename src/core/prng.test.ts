@@ -97,6 +97,7 @@ describe("the generator", () => {
     for (let drawn = 0; drawn < 100; drawn++) {
       const value = prng.between(0, Number.MAX_SAFE_INTEGER - 1);
       expect(Number.isSafeInteger(value)).toBe(true);
+      expect(value).toBeGreaterThan(2 ** 32);
     }
     expect(prng.between(5, 5)).toBe(5);
     expect(() => prng.between(2, 1)).toThrow(AssertionError);

@@ -92,7 +92,10 @@ test("a failure names each member that was tried, until one answers", async () =
   await expect(engine.head()).rejects.toThrow(/:1: no answer in time.*no leader; \S+:2: refused/);
   call.mockResolvedValueOnce(new ProtobufMessage(Buffer.alloc(0)));
   await engine.head();
-  await expect(engine.head()).rejects.toThrow(/:1: refused; \S+:2: refused/);
+  // A commit tries only one member.
+  await expect(engine.commit("any", { head: {}, puts: [], deletes: [] } as never)).rejects.toThrow(
+    /:1: refused\.$/,
+  );
 });
 
 test.each([

@@ -41,7 +41,7 @@ describe("the map", () => {
 
   test("answers a long poll with the change that it waited for", async () => {
     const { next } = await agent.ask("GET", "/v1/map");
-    const waiting = agent.ask("GET", `/v1/map?from=${String(next)}&wait=10s`);
+    const waiting = agent.ask("GET", `/v1/map?from=${String(next)}&wait=1h`);
     await agent.ask("PUT", "/v1/map/news", 1);
     expect(await waiting).toMatchObject({ entries: [{ key: "news", value: 1 }] });
   });

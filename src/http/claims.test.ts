@@ -56,7 +56,9 @@ const holdable = [
 
 test.each(holdable)("a stream renews %s", async (path, body) => {
   const agent = await runningAgent();
-  expect(await heard(`${agent.url}${path}?ttl=2s`, body, 2)).toEqual(["held", "held"]);
+  const sleep = spyOnSleep().mockResolvedValueOnce(undefined);
+  expect(await heard(`${agent.url}${path}?ttl=10m`, body, 2)).toEqual(["held", "held"]);
+  expect(sleep.mock.calls[0]![0], "after a third of the TTL").toBe(200_000);
 });
 
 test.each(holdable)("a stream of %s ends if its claim holds a later grant", async (path, body) => {

@@ -157,7 +157,7 @@ test("shared values", async () => {
   await call(`GET /v1/shared/{key}?after=${version}`, ["gpu/0"]);
   const { next, entries } = await call("GET /v1/shared?prefix=gpu");
   expect(entries).toEqual([{ key: "gpu/0", value: 0.7 }]);
-  const waiting = call(`GET /v1/shared?from=${next}&wait=10s`);
+  const waiting = call(`GET /v1/shared?from=${next}&wait=1h`);
   await call("DELETE /v1/shared/{key}", ["gpu/0"]);
   expect(await waiting).toMatchObject({ entries: [] });
 });

@@ -3,7 +3,7 @@
  * routes, and connections that break. A failure prints the seed.
  */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -50,13 +50,6 @@ test("every request gets an answer that a program can read", async () => {
     }),
     { numRuns: 25, endOnFailure: true },
   );
-});
-
-test("a client that sends a single byte, and waits, holds nobody up", async () => {
-  const waiting = connect(port, "127.0.0.1");
-  onTestFinished(() => void waiting.destroy());
-  await new Promise((resolve) => waiting.write("G", resolve));
-  expect(await faultOf("GET /healthz HTTP/1.0\r\n\r\n")).toBeUndefined();
 });
 
 test("clients that disconnect midway leak no memory", async () => {

@@ -2,6 +2,7 @@
 import * as v from "valibot";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
+import { until } from "../../test/support/runtime.ts";
 import { GroupHub } from "../agent/group-hub.ts";
 import { toHex } from "../core/byte-text.ts";
 import { agentId, logIndex } from "../core/ids.ts";
@@ -78,8 +79,11 @@ test("a stream of a shared value takes a version in `after`, and refuses anythin
 
 test("a long poll survives the eviction of other clients' handles", async () => {
   const { version } = await agent.ask("PUT", "/v1/map/awaited", 1);
+  using group = vi.spyOn(Callers.prototype, "group");
   const waiting = agent.ask("GET", `/v1/map/awaited?as=patient&from=${Number(version) + 1}`);
-  for (let number = 0; number <= 1001; number++) await agent.ask("GET", `/v1/members?as=other-${number}`);
+  await until(() => group.mock.calls.some(([, , name]) => name === "patient"), "the poll waits");
+  const callers = group.mock.contexts[0] as Callers;
+  for (let number = 0; number <= 1001; number++) callers.group("main", clientIds.local, `other-${number}`);
   await agent.ask("PUT", "/v1/map/awaited", 2);
   expect(await waiting).toMatchObject({ value: 2 });
 });

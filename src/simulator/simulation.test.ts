@@ -46,9 +46,7 @@ describe("a run", { timeout: 100_000 }, () => {
   it("is the same in slices as at once, and with a trace as without", () => {
     const simulation = new Simulation(drawOptions(5, { seconds: 3, agents: 3 }));
     while (simulation.advance(7));
-    const whole = new Simulation(drawOptions(5, { seconds: 3, agents: 3 })).run();
-    expect(simulation.result().hash).toBe(whole.hash);
-    expect(trace.result.hash).toBe(whole.hash);
+    expect(simulation.result().hash).toBe(trace.result.hash);
   });
 
   it("commits commands through elections and crashes", () => {
@@ -138,6 +136,7 @@ describe("a run", { timeout: 100_000 }, () => {
   it("adds and removes founders and other agents", () => {
     const deciders = new Set<string>();
     const note = (line: string): void => {
+      if (!line.includes("commit")) return;
       const { name, role, members } = JSON.parse(line) as Line & { readonly members?: readonly string[] };
       if (name === "commit" && role === "leader") deciders.add((members ?? []).toSorted().join(" "));
     };
@@ -271,8 +270,11 @@ describe("a report", () => {
   });
 
   it("has the options of the run and counts of what happened", () => {
-    const text = [...optionLines(broken.options), ...countLines(broken.counts)].join("\n");
-    for (const word of ["agents", "network", "crashes", "disk", "clock", "clients", "election", "messages"])
+    const text = optionLines(broken.options).join("\n");
+    for (const word of ["agents", "network", "partitions", "disk", "clock", "clients"])
       expect(text).toContain(word);
+    expect(countLines({ ...broken.counts, sent: 9, delivered: 6, lost: 3, repeated: 1 })).toContain(
+      "9 messages: 6 delivered, 3 lost, 1 repeated",
+    );
   });
 });

@@ -11,8 +11,9 @@ function vote(
   numbers: readonly (number | "abstains" | undefined)[],
   scale = minutes,
   outliers?: number,
+  given: readonly number[] = [],
 ): unknown {
-  const weights = new Map(numbers.map((_, at) => [`v${at + 1}`, 1]));
+  const weights = new Map(numbers.map((_, at) => [`v${at + 1}`, given[at] ?? 1]));
   const ballots = new Map<string, Ballot>();
   for (const [at, number] of numbers.entries())
     if (number !== undefined)
@@ -35,10 +36,11 @@ describe("a number", () => {
       missing: [],
     });
     expect(vote([5, 7, 9, 900])).toMatchObject({ value: 8, low: 7, high: 9 });
+    expect(vote([5, 7, 900], minutes, undefined, [3, 1, 1])).toMatchObject({ value: 5 });
   });
 
   test("is the middle of what remains without the outliers", () => {
-    expect(vote([1, 10, 20, 30, 999], minutes, 1)).toMatchObject({ value: 20, low: 10, high: 30 });
+    expect(vote([1, 10, 12, 30, 999], minutes, 1)).toMatchObject({ value: 20, low: 10, high: 30 });
     expect(vote([1, 10], minutes, 1)).toMatchObject({ kind: "undecided", why: "threshold" });
   });
 

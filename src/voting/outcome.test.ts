@@ -130,10 +130,13 @@ describe("any vote", () => {
           ...given.slice(by % (given.length + 1)),
           ...given.slice(0, by % (given.length + 1)),
         ].toReversed();
-        const question: Question = { choices, rule };
-        expect(outcomeOf(question, voters, new Map(turned))).toEqual(
-          outcomeOf(question, voters, new Map(given)),
-        );
+        for (const question of [
+          { choices, rule },
+          { choices, rule: "schulze" },
+        ] as const)
+          expect(outcomeOf(question, voters, new Map(turned))).toEqual(
+            outcomeOf(question, voters, new Map(given)),
+          );
       }),
     );
   });
@@ -195,7 +198,9 @@ describe("validation", () => {
     const isShare = (part: number, whole: number): boolean =>
       questionError({ choices, rule: { atLeast: [part, whole] } }) === undefined;
     expect([isShare(1, 1000), isShare(3, 3)]).toEqual([true, true]);
-    expect([isShare(0, 3), isShare(1, 1001), isShare(1.5, 3), isShare(1, 2.5)]).not.toContain(true);
+    expect([isShare(0, 3), isShare(4, 3), isShare(1, 1001), isShare(1.5, 3), isShare(1, 2.5)]).not.toContain(
+      true,
+    );
   });
 
   test("a ballot must name existing choices, in a form that the rule accepts", () => {

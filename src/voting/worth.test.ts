@@ -38,7 +38,7 @@ describe("the worth of votes", () => {
   });
 
   test("puts the best voter first, and compares two only where both voted and both have erred", () => {
-    const { voters, correlation } = worthOfVotes(votes("wwr", "rrr", "w r"));
+    const { voters, correlation } = worthOfVotes(votes("wwr", "rrr", "w r", "w r", "r r"));
     expect(voters.map(({ voter }) => voter)).toEqual(["v3", "v2", "v1"]);
     expect(correlation).toBe(1);
   });

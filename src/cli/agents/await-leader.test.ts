@@ -26,10 +26,14 @@ async function agentAmong(members: readonly string[]) {
 test("agents that serve are found although the time ran out during a suspension", async () => {
   const { folder, group } = await agentAmong(["a"]);
   await group.ready();
+  let aheadMs = 0;
+  const now = performance.now.bind(performance);
+  using _ = vi.spyOn(performance, "now").mockImplementation(() => now() + aheadMs);
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const found = awaitLeader({ folder, cluster: new Cluster([]) } as RunningCluster, context);
   onTestFinished(() => void vi.useRealTimers());
-  vi.runOnlyPendingTimers();
+  // A timer that is late gives its waiter one more chance.
+  for (aheadMs of [21_000, 23_000]) vi.runOnlyPendingTimers();
   expect(await found).toMatchObject({ leader: "a" });
 });
 

@@ -26,19 +26,14 @@ test("a probe syncs a few times, and leaves no file", async () => {
   expect(readdirSync(folder)).toEqual([]);
 });
 
-test.runIf(process.platform === "linux")(
-  "a file system that tells no size, like ramfs, is not full",
-  async () => {
-    const { freeBytes } = await probeDisk("/proc");
-    expect(issuesIn(diskFindings("disk", { ...good, freeBytes }))).toEqual([]);
-  },
-);
-
 test("a disk that hangs does not block the command", async () => {
+  using kill = vi.spyOn(ChildProcess.prototype, "kill");
+  using unref = vi.spyOn(ChildProcess.prototype, "unref");
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   const probed = probeSyncs(temporaryFolder());
   vi.runAllTimers().useRealTimers();
   expect(await probed).toEqual({ kind: "hangs", ms: 5000 });
+  expect([kill.mock.calls, unref.mock.calls]).toEqual([[["SIGKILL"]], [[]]]);
 });
 
 test("the time in which the command is suspended does not count against the disk", async () => {
@@ -59,10 +54,15 @@ test("a probe that can't start for lack of files fails with the system's error",
   await expect(probed).rejects.toThrow("spawn EMFILE");
 });
 
-test.runIf(process.platform === "linux")("a folder that is not writable is reported", async () => {
-  const findings = diskFindings("disk", await probeDisk("/proc"));
-  expect(issuesIn(findings).join("\n")).toContain("problem: nothing can be written there: ENOENT");
-});
+test.runIf(process.platform === "linux")(
+  "/proc is not writable, and not full just because it tells no size",
+  async () => {
+    const findings = diskFindings("disk", await probeDisk("/proc"));
+    expect(issuesIn(findings)).toEqual([
+      expect.stringContaining("problem: nothing can be written there: ENOENT"),
+    ]);
+  },
+);
 
 describe("a disk", () => {
   test("that is fine", () => {

@@ -7,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
@@ -50,9 +51,14 @@ const stopped = (): string => `warning: it is not running; its address ${place.a
 
 describe("an agent that does not run", () => {
   test("and an intact folder; the check changes nothing", async () => {
-    const before = readdirSync(place.dataFolder);
+    const files = (): unknown =>
+      readdirSync(place.dataFolder, { recursive: true, encoding: "utf8" }).map((name) => [
+        name,
+        statSync(join(place.dataFolder, name)).mtimeMs,
+      ]);
+    const before = files();
     expect(await found()).toEqual([stopped()]);
-    expect(readdirSync(place.dataFolder)).toEqual(before);
+    expect(files()).toEqual(before);
   });
 
   test.each(["joins", "peers", "stopped"])(

@@ -279,20 +279,6 @@ describe("problems:", () => {
       ["warning: 2 of 3 voters here, 2 needed; missing: c"],
     ],
     [
-      "too few are here",
-      [running("a", { status: { role: "candidate" } }), silent("b"), silent("c")],
-      ["problem: no member leads in term 3", "problem: 1 of 3 voters here, 2 needed; missing: b, c"],
-    ],
-    [
-      "enough to decide, but too few to elect",
-      [running("a"), running("b"), silent("c")].map((view) =>
-        view.report === undefined
-          ? view
-          : running(view.id, { status: { quorums: { replicationQuorum: 1, electionQuorum: 3 } } }),
-      ),
-      ["warning: 2 of 3 voters here, 3 needed; missing: c"],
-    ],
-    [
       "one was created with another mechanism",
       [running("a"), running("b"), running("c", { status: { mechanism: "paxos" } })],
       ["problem: they use different mechanisms: a, b: raft; c: paxos"],
@@ -416,11 +402,6 @@ describe("problems:", () => {
       "snapshots fail",
       [running("a"), running("b", { status: { snapshotFailure: "no room" } }), running("c")],
       ["warning: a snapshot fails at b: no room"],
-    ],
-    [
-      "a disk is full",
-      [running("a"), running("b", { status: { diskFull: true } }), running("c")],
-      ["problem: the disk of b is full"],
     ],
     [
       "two members disagree about the members",

@@ -1,5 +1,5 @@
 /** Findings about this machine: Node's version, and clocks. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { clockFindings, programFindings, watchClocks } from "./here.ts";
 import { issuesIn } from "./test-views.ts";
 
@@ -16,11 +16,15 @@ describe("Node", () => {
 });
 
 describe("clocks", () => {
-  test("that agree", async () => {
+  test("that agree", () => {
     expect(issuesIn(clockFindings({ wallMs: 203, monotonicMs: 201.5 }))).toEqual([]);
-    const watch = await watchClocks();
-    expect(watch.monotonicMs).toBeGreaterThan(199);
-    expect(watch.wallMs).toBeGreaterThan(100);
+  });
+
+  test("are read separately", async () => {
+    const watching = watchClocks();
+    using _ = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 3_600_000);
+    const { wallMs, monotonicMs } = await watching;
+    expect([wallMs >= 3_600_000, monotonicMs < 3_600_000]).toEqual([true, true]);
   });
 
   test.each([

@@ -66,6 +66,7 @@ describe("sending decisions", () => {
     expect(sender.unknown.map(({ decision }) => decision.id)).toEqual(["d-1"]);
     expect(sender.failed.map(({ decision }) => decision.id)).toEqual(["d-2"]);
     expect([sender.decided, sender.notSent]).toEqual([1, 7]);
+    expect(sender.firstOpenLine()).toBe(1);
   });
 
   test("an unexpected error leaves the outcome unknown", async () => {
@@ -91,6 +92,7 @@ describe("sending decisions", () => {
     desk.handedIn[0]!.settle();
     await done;
     expect([sender.decided, sender.notSent]).toEqual([1, 3]);
+    expect(sender.firstOpenLine()).toBe(2);
   });
 
   test("latencies are in milliseconds; one slow call in a hundred changes the maximum, not the median", async () => {

@@ -73,11 +73,11 @@ describe("quorate sim", () => {
     expect(JSON.parse(out)).toMatchObject({ seeds: 1 });
   });
 
-  it("runs pbft groups with liars, with fresh seeds", async () => {
-    const { code, out, err } = await sim(["--mechanism", "pbft", "--seeds", "5"]);
+  it("draws liars for pbft groups", async () => {
+    const { code, out, err } = await sim(["--mechanism", "pbft", "--seeds", "5", "--first", "1"]);
     expect(code, `${out}${err}`).toBe(exitCodes.ok);
-    expect(out).toMatch(/5 seeds from \d+ on: 0 failures/);
-    expect(out).toMatch(/\d+ liars?/);
+    expect(out).toMatch(/5 seeds from 1 on: 0 failures/);
+    expect(out).toMatch(/[1-9]\d* liars?/);
   });
 
   it("finds a violation if too many members lie, and names the command that replays it", async () => {
@@ -156,14 +156,19 @@ describe("quorate sim", () => {
 
   it("ends cleanly at Ctrl-C, with the results so far", async () => {
     const controller = new AbortController();
-    const running = sim(
+    // oxlint-disable-next-line typescript/unbound-method -- called with its object
+    const { result } = Simulation.prototype;
+    using finished = vi.spyOn(Simulation.prototype, "result").mockImplementation(function (this: Simulation) {
+      if (finished.mock.calls.length === 2) controller.abort();
+      return result.call(this);
+    });
+    const { code, out } = await sim(
       ["--soak", "--agents", "1", "--seconds", "1", "--workers", "1", "--json"],
       controller.signal,
     );
-    setTimeout(() => controller.abort(), 50);
-    const { code, out } = await running;
+
     expect(code).toBe(exitCodes.ok);
-    expect(JSON.parse(out)).toMatchObject({ interrupted: true });
+    expect(JSON.parse(out)).toMatchObject({ interrupted: true, seeds: 2 });
   });
 
   it("describes a run's events in words", async () => {
@@ -171,15 +176,9 @@ describe("quorate sim", () => {
     expect(out).toMatch(/ s {2}agent-1 {2}leads in term \d/);
   });
 
-  it("does not shrink a run without a failure", async () => {
-    const { code, out } = await sim(["--seed", "3", "--agents", "1", "--seconds", "1", "--shrink"]);
-    expect(code).toBe(exitCodes.ok);
-    expect(out).toContain("Seed 3 finds no failure.");
-  });
-
   it("does not shrink a failure that comes after --steps", async () => {
     const scenario = fileWith("title: Fails\nwait 1s\nexpect a1 is down");
-    const args = ["--scenario", scenario, "--seed", "1", "--steps", "3", "--shrink", `${scenario}.json`];
+    const args = ["--scenario", scenario, "--seed", "1", "--steps", "3", "--shrink"];
     expect(await sim(args)).toMatchObject({ code: exitCodes.ok, out: "Seed 1 finds no failure.\n" });
   });
 

@@ -1,5 +1,13 @@
 /** Each `start` stands for one process. `test/cli/start.test.ts` has real ones. */
-import { chownSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  readFileSync,
+  readdirSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
@@ -68,7 +76,9 @@ test("a command that keeps running saves a second after it last loaded something
   const cache = new CodeCache(folder, "get");
   vi.advanceTimersByTime(5000);
   cache.compile(Buffer.from("1 + 2"), "running", String);
-  vi.advanceTimersByTime(1000);
+  vi.advanceTimersByTime(999);
+  expect(existsSync(folder)).toBe(false);
+  vi.advanceTimersByTime(1);
   expect(start(folder, "1 + 2")).toEqual([3, true]);
 });
 

@@ -8,6 +8,7 @@ import { calm, storm } from "./storm.ts";
 it("lets a member hear the votes that only it should hear, also if it is not the first to", () => {
   const areDeaf: boolean[] = [];
   for (let seed = 1; areDeaf.length < 20; seed++) {
+    expect(seed, "no story tells of this fault").toBeLessThan(10_000);
     // The members never start: only the faults matter here.
     const group = new ByzantineGroup({ seed, members: 4 });
     vi.spyOn(group, "note").mockImplementation((what) => {
@@ -24,6 +25,7 @@ it("lets a member hear the votes that only it should hear, also if it is not the
 it("ends a fault of several steps at the calm, because a late change of the primary could free a stuck group", () => {
   let interrupted = 0;
   for (let seed = 1; interrupted < 20; seed++) {
+    expect(seed, "no story tells of this fault").toBeLessThan(10_000);
     const group = new ByzantineGroup({ seed, members: 4 });
     for (const member of group.members) vi.spyOn(member, "start").mockReturnValue();
     storm(group, 20);

@@ -2,6 +2,7 @@
  * The verdict matches the definition for any model, and long histories take bounded time. We compare small random histories with a search of
  * all orders. Long histories come from a real object, so they are correct.
  */
+import { equal } from "node:assert/strict";
 import { describe, expect, it } from "vitest";
 import { Prng } from "../../core/prng.ts";
 import { leaseModel, type LeaseInput, type LeaseOutput } from "./lease.ts";
@@ -84,8 +85,8 @@ function agreesWithTheDefinition<State, Input, Output>(
     const isRight = parts.every((operations) => isLinearizableByDefinition(model, operations));
     const kind = isRight ? "linearizable" : "notLinearizable";
     verdicts[kind] += 1;
-    expect({ seed, kind: checkLinearizable(model, history).kind }).toEqual({ seed, kind });
-    expect({ seed, kind: checkLinearizable(plain, history).kind }).toEqual({ seed, kind });
+    equal(checkLinearizable(model, history).kind, kind, `seed ${seed}`);
+    equal(checkLinearizable(plain, history).kind, kind, `seed ${seed}`);
   }
   expect(Math.min(verdicts.linearizable, verdicts.notLinearizable)).toBeGreaterThan(seeds.length / 15);
 }

@@ -64,9 +64,13 @@ describe("a register", () => {
     expect(verdict(...refused, write(3, [0, never], 9))).toBe("linearizable");
   });
 
-  it("distinguishes the text 1 from the number 1, and no value from the text null", () => {
+  it("distinguishes the text 1 from the number 1, and no value from any text", () => {
     expect(verdict(write(1, [0, 1], "1"), read(2, [2, 3], 1))).toBe("notLinearizable");
     expect(verdict(read(2, [2, 3], "null"))).toBe("notLinearizable");
+    for (const last of [null, "nothing"])
+      expect(verdict(write(1, [0, 1], null), write(2, [0, 1], "nothing"), read(3, [2, 3], last))).toBe(
+        "linearizable",
+      );
     expect(checkLinearizable(registerModel(7), [read(1, [0, 1], 7)]).kind).toBe("linearizable");
   });
 });

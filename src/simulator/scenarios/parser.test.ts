@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { drawOptions } from "../draw-options.ts";
 import type { SimulationOptions } from "../options.ts";
 import { parseScenario, type Scenario } from "./parser.ts";
+import { wordsOf } from "./words.ts";
 
 function parse(...lines: readonly string[]): Scenario {
   return parseScenario(lines.join("\n"), { name: "example", file: "example.txt" });
@@ -119,5 +120,7 @@ describe("a scenario", () => {
 
   it("may have any text in quotes, comments after its lines, and Windows line endings", () => {
     expect(() => parse("title: A scenario\r", 'put "a # b" "=" # a comment\r', "\r")).not.toThrow();
+    const words = wordsOf('put "a # b" "=" # a comment', { file: "story", line: 1 });
+    expect(words.map(({ text }) => text)).toEqual(["put", "a # b", "="]);
   });
 });

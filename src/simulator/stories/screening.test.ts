@@ -84,13 +84,15 @@ describe("the stories of the page", () => {
 });
 
 describe.each(mechanisms)("a line that is added to a story with %s", (mechanism) => {
+  let first: Screening | undefined;
   test.each([
     ["crash a2", { condition: "down" }],
     ["pause a2", { condition: "paused" }],
     ["slow down a2", { isSlow: true }],
     ["put colour green at a2", { asked: ["green"] }],
   ])("%s leaves the past as it was, and acts at its moment", (command, after) => {
-    const [first, time] = [played(sideBySide, mechanism, 1e6), 800_000];
+    const time = 800_000;
+    first ??= played(sideBySide, mechanism, 1e6);
     const second = played(first.storyWith(time, command), mechanism, 1e6);
     const past = ({ film }: Screening): unknown =>
       film.between(-1, time - 1).filter(({ name }) => name !== "line");

@@ -464,9 +464,9 @@ describe("states", () => {
   });
 
   it("apply the same entry on every agent", () => {
+    violates("stateMachineSafety", () => cluster.checker.applying(2, run(1, [2]).bytes, 0));
     cluster.checker.applying(0, run(1, [1]).bytes, 0);
     violates("stateMachineSafety", () => cluster.checker.applying(1, run(1, [1], 5).bytes, 0));
-    violates("stateMachineSafety", () => cluster.checker.applying(2, run(1, [2]).bytes, 0));
   });
 });
 
@@ -516,6 +516,7 @@ describe("bases", () => {
   it("keep a log that contains their last entry, and replace any other", () => {
     cluster.push(0, { kind: "entries", run: run(4, [2]) }, base(3, 2)).sync(0);
     expect([durable(0).last, durable(0).base]).toEqual([4, 3]);
+    cluster.entries([2], [1, 1, 1, 1]);
     cluster.push(2, base(3, 2)).sync(2);
     expect([durable(2).last, durable(2).base]).toEqual([3, 3]);
     expect(cluster.checker.mirrors[2]!.durable).toMatchObject({ term: 3, vote: "b" });
