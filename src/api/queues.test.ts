@@ -125,7 +125,7 @@ test("work runs all tasks, keeps the order within a key, retries failures, and e
         done.push(value.to);
         if (done.length === letters.length) ending.abort();
       },
-      { concurrency: 2, signal: ending.signal, retryMs: 0 },
+      { concurrency: 2, signal: ending.signal, retryMs: 0, onError: () => {} },
     ),
   );
   for (const to of letters) await group.state.queues.enqueue("mail", { to }, { key: to.slice(0, 3) });

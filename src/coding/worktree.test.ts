@@ -13,7 +13,10 @@ import { Worktree } from "./worktree.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "quorate-worktree-"));
 const git = (...words: readonly string[]) =>
-  execFileSync("git", ["-c", "user.name=ann", "-c", "user.email=ann@example.com", ...words], { cwd });
+  execFileSync("git", ["-c", "user.name=ann", "-c", "user.email=ann@example.com", ...words], {
+    cwd,
+    stdio: "pipe",
+  });
 git("init", "-q");
 afterAll(() => rmSync(cwd, { recursive: true }));
 afterEach(() => void vi.unstubAllEnvs());

@@ -336,7 +336,7 @@ describe("many workers", () => {
             await new Promise<void>((resolve) => clock.after(prng.between(10, 4000), resolve));
             if (resource.write(client.proposer, task) && (await task.acknowledge())) done.push(task.value);
           },
-          { ttlMs: 3000, signal: ending.signal },
+          { ttlMs: 3000, signal: ending.signal, onError: () => {} },
         ),
       );
       const letters = Array.from({ length: 40 }, (_, at) => `letter ${at}`);
