@@ -16,7 +16,7 @@ import { membersOf } from "../core/members.ts";
 import { openBackup } from "./backup/backup-file.ts";
 import { sample, write } from "./backup/test-backups.ts";
 import { createDataFolder, moveToCluster, readIdentity, requireJournal, readKey } from "./data-folder.ts";
-import { writeFileDurably } from "./durable-file.ts";
+import { replaceFileDurably, writeFileDurably } from "./durable-file.ts";
 import { GroupMemory } from "./group-memory.ts";
 import { nextGeneration } from "./life-file.ts";
 import { membersAfterChanges, PeerKeys } from "./peer-keys.ts";
@@ -180,4 +180,23 @@ test("a file that is mounted by itself stays, with no copy beside it", () => {
   replace();
   expect(() => whileFailing("renameSync", "EBUSY", replace)).toThrow("is a mount point");
   expect(readdirSync(folder)).toEqual(["file"]);
+});
+
+test("two processes that replace a file at the same time don't share a draft", async () => {
+  // A second copy of the module stands for the other process.
+  const copy = "./durable-file.ts?other";
+  const other = (await import(copy)) as { replaceFileDurably: typeof replaceFileDurably };
+  const folder = temporaryFolder();
+  const file = join(folder, "file");
+  replaceFileDurably(file, "ours", 0o600, () => other.replaceFileDurably(file, "theirs", 0o600));
+  expect([readdirSync(folder), text(file)]).toEqual([["file"], "ours"]);
+});
+
+test("a replacement that fails leaves the file, and no draft", () => {
+  const folder = temporaryFolder();
+  const file = join(folder, "file");
+  replaceFileDurably(file, "old", 0o600);
+  const replace = (): void => replaceFileDurably(file, "new", 0o600);
+  expect(() => whileFailing("fdatasyncSync", "ENOSPC", replace)).toThrow("ENOSPC");
+  expect([readdirSync(folder), text(file)]).toEqual([["file"], "old"]);
 });

@@ -19,22 +19,54 @@ import {
 import { dirname, resolve } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
 
-/** Writes a temporary file, syncs it, renames it, and syncs the folder. */
-export function writeFileDurably(path: string, text: string, mode: number, temporary = `${path}.new`): void {
-  writeSynced(temporary, text, mode);
-  renameDurably(temporary, path);
+/** Ends the names of this process's temporary files. Not its process id, which repeats in containers that share a folder. */
+export const draftSuffix: string = `.part-${randomBytes(4).toString("hex")}`;
+
+/**
+ * Writes a temporary file, syncs it, renames it, and syncs the folder. Only for a folder that no other process writes: the temporary
+ * name is always the same, so that crashes don't leave more and more files.
+ */
+export function writeFileDurably(path: string, text: string, mode: number): void {
+  writeSynced(`${path}.new`, text, mode);
+  renameDurably(`${path}.new`, path);
 }
 
-/** Like {@link writeFileDurably}, but throws `DATA_EXISTS` if the file exists, also if another process is just creating it. */
-export function createFileDurably(path: string, text: string, mode: number): void {
-  const temporary = `${fileBehind(path)}.part-${randomBytes(4).toString("hex")}`;
+/** Like {@link writeFileDurably}, for a file that other processes may write, too. `prepare` may set the draft's owner or permissions. */
+export function replaceFileDurably(
+  path: string,
+  text: string,
+  mode: number,
+  prepare?: (draft: string) => void,
+): void {
+  const draft = path + draftSuffix;
   try {
-    writeSynced(temporary, text, mode);
-    renameNew(temporary, path);
+    writeSynced(draft, text, mode);
+    prepare?.(draft);
+    renameDurably(draft, path);
   } finally {
-    rmSync(temporary, { force: true });
+    removeDraft(draft);
+  }
+}
+
+/** Like {@link replaceFileDurably}, but throws `DATA_EXISTS` if the file exists, also if another process is just creating it. */
+export function createFileDurably(path: string, text: string, mode: number): void {
+  const draft = fileBehind(path) + draftSuffix;
+  try {
+    writeSynced(draft, text, mode);
+    renameNew(draft, path);
+  } finally {
+    removeDraft(draft);
   }
   syncFolder(dirname(path));
+}
+
+/** Never throws, because that would hide the error that left the draft behind. */
+export function removeDraft(draft: string): void {
+  try {
+    unlinkSync(draft);
+  } catch {
+    // Usually it has got its final name, or was never created.
+  }
 }
 
 /** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */

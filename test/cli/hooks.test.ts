@@ -20,6 +20,7 @@ import * as v from "valibot";
 import { expect, test, vi } from "vitest";
 
 import { run as quorate } from "../../src/cli/program.ts";
+import { draftSuffix } from "../../src/files/durable-file.ts";
 import { connect } from "../../src/index.ts";
 import { allGone, Running, Workplace } from "./harness.ts";
 import { host } from "./mcp-client.ts";
@@ -292,9 +293,12 @@ test("setup asks first, keeps other settings, and --remove undoes it", slow, asy
     flag: "a",
   });
   // If the hooks can't be removed, their script stays.
-  const inTheWay = path(".claude/settings.json.quorate-new");
+  const inTheWay = path(`.claude/settings.json${draftSuffix}`);
   mkdirSync(inTheWay);
-  expect((await setup("claude-code", "--yes", "--remove")).code).not.toBe(0);
+  const silent = { write: () => true };
+  const world = { out: silent, err: silent, environment: { CLAUDE_CONFIG_DIR: path(".claude") } };
+  const removal = ["setup", "claude-code", "--yes", "--remove"];
+  expect(await quorate(removal, world, new AbortController().signal)).not.toBe(0);
   expect(existsSync(path(".claude/quorate-hook.sh"))).toBe(true);
   rmSync(inTheWay, { recursive: true });
   for (const name of ["claude-code", "codex"]) await setup(name, "--yes", "--remove");

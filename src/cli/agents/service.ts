@@ -5,7 +5,7 @@ import { basename, dirname, resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { writeFileDurably } from "../../files/durable-file.ts";
+import { replaceFileDurably } from "../../files/durable-file.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 import { agentCommand, type AgentOptions, checkedAgent } from "./agent.ts";
@@ -170,7 +170,7 @@ function writeUnit(file: string, text: string, replace: boolean, instead: string
     throw refusal("DATA_EXISTS", `${file} exists.`, `${warning}--force replaces it. Nothing was changed.`);
   }
   try {
-    writeFileDurably(file, text, 0o644);
+    replaceFileDurably(file, text, 0o644);
   } catch (error) {
     if (!["EACCES", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
     throw refusal("DENIED", `This user may not write ${file}.`, `Let root do it: ${instead}`);

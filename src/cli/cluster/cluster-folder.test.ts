@@ -9,6 +9,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -17,6 +18,7 @@ import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { agentId } from "../../core/ids.ts";
 import type { ClusterFile } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
+import { draftSuffix } from "../../files/durable-file.ts";
 import { whileFailing } from "../../files/test-failing.ts";
 import { failureFrom } from "../failure.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
@@ -88,7 +90,7 @@ test.each(["b.pem", "authority.crt"])(
   "if the disk refuses %s, the same request works later",
   async (file) => {
     const [folder, request] = [temporaryFolder(), { names: ["a", "b", "a"], isAgent: true }];
-    const obstacle = join(folder, file.endsWith(".pem") ? `${file}.new` : `${file}.${process.pid}.new`);
+    const obstacle = join(folder, file + draftSuffix);
     mkdirSync(obstacle);
     await expect(makeKeys(folder, request)).rejects.toThrow(obstacle);
     rmSync(obstacle, { recursive: true });
@@ -111,6 +113,16 @@ test("two commands that make the first keys at the same time share one authority
   const certificate = (file: string) => new X509Certificate(readFileSync(join(folder, file)));
   for (const file of ["b.pem", "c.pem"])
     expect(certificate(file).verify(certificate("authority.pem").publicKey)).toBe(true);
+});
+
+test("a key that another command has just made is not replaced, and our drafts go", async () => {
+  const folder = temporaryFolder();
+  await makeKeys(folder, { names: ["a"], isAgent: true });
+  const ours = makeKeys(folder, { names: ["b", "c"], isAgent: true });
+  writeFileSync(join(folder, "b.pem"), "theirs");
+  await expect(ours).rejects.toMatchObject({ code: "DATA_EXISTS" });
+  expect(readFileSync(join(folder, "b.pem"), "utf8")).toBe("theirs");
+  expect(readdirSync(folder).filter((name) => /^[bc]\./.test(name))).toEqual(["b.pem"]);
 });
 
 test("links to another disk are followed, and never replaced by an empty cluster", async () => {

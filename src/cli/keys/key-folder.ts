@@ -1,6 +1,6 @@
 /** A folder of keys: one file per agent and client, and one for the authority that signed them. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
@@ -8,9 +8,14 @@ import { QuorateError } from "../../core/errors.ts";
 import { isPresent } from "../../files/access.ts";
 import {
   createFileDurably,
+  draftSuffix,
   makeFolderDurably,
   refuseExisting,
+  removeDraft,
   renameDurably,
+  renameNew,
+  replaceFileDurably,
+  syncFolder,
   writeFileDurably,
   writeSynced,
 } from "../../files/durable-file.ts";
@@ -98,33 +103,34 @@ export async function makeKeys(
   const endsAtMs = days === undefined ? authority.endsAtMs : Date.now() + days * dayMs;
   // While one authority replaces another, the keys in use lie beside the other one.
   const folders = alsoTrusted === undefined ? [folder] : [folder, dirname(alsoTrusted)];
-  for (const name of names) {
-    const given = hostsOf?.(name) ?? [];
-    const hosts = given.length > 0 ? given : folders.flatMap((one) => hostsIn(pathOf(one, name)));
-    // oxlint-disable-next-line no-await-in-loop -- one file after the other
-    const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
-    writeSynced(`${pathOf(folder, name)}.new`, pem, 0o600);
+  try {
+    for (const name of names) {
+      const given = hostsOf?.(name) ?? [];
+      const hosts = given.length > 0 ? given : folders.flatMap((one) => hostsIn(pathOf(one, name)));
+      // oxlint-disable-next-line no-await-in-loop -- one file after the other
+      const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
+      writeSynced(pathOf(folder, name) + draftSuffix, pem, 0o600);
+    }
+    const files = describeDrafts(folder, names);
+    // Public: curl and clients with a token verify the agents with it.
+    replaceFileDurably(publicFile, trusted.join(""), 0o644);
+    // The keys get their names last: after a full disk, one finished key would make us refuse the same command.
+    for (const path of new Set(keyFiles))
+      (replace === true ? renameDurably : renameNew)(path + draftSuffix, path);
+    syncFolder(folder);
+    const newAuthority = isNew ? pathOf(folder, authorityName) : undefined;
+    return { files, newAuthority, narrowedFiles, authorityDaysLeft };
+  } finally {
+    for (const path of keyFiles) removeDraft(path + draftSuffix);
   }
-  const files = describeDrafts(folder, names);
-  // Public: curl and clients with a token verify the agents with it. Commands for other names may write it at the same time.
-  writeFileDurably(publicFile, trusted.join(""), 0o644, `${publicFile}.${process.pid}.new`);
-  // The keys get their names last: after a full disk, one finished key would make us refuse the same command.
-  for (const path of new Set(keyFiles)) renameDurably(`${path}.new`, path);
-  return {
-    files,
-    newAuthority: isNew ? pathOf(folder, authorityName) : undefined,
-    narrowedFiles,
-    authorityDaysLeft,
-  };
 }
 
 /** Throws if drafts share a file: on a disk that ignores case, that for `alice` replaces that for `Alice`, who would get alice's rights. */
 function describeDrafts(folder: string, names: readonly string[]): readonly KeyFile[] {
   return names.map((name) => {
     const file = pathOf(folder, name);
-    const draft = describe(`${file}.new`);
+    const draft = describe(file + draftSuffix);
     if (draft.name === name) return { ...draft, file };
-    for (const each of names) rmSync(`${pathOf(folder, each)}.new`, { force: true });
     throw sharedFile(name, draft.name);
   });
 }
@@ -198,8 +204,8 @@ async function createMissingAuthority(folder: string): Promise<boolean> {
   const authority = await Authority.make();
   makeFolderDurably(folder, 0o700);
   // Keys must not be committed to a repository. We leave a folder with other files alone.
-  if (readdirSync(folder).every((name) => name.startsWith(".gitignore.new")))
-    writeFileDurably(join(folder, ".gitignore"), "*\n", 0o644, join(folder, `.gitignore.new${process.pid}`));
+  if (readdirSync(folder).every((name) => name.startsWith(".gitignore.part-")))
+    replaceFileDurably(join(folder, ".gitignore"), "*\n", 0o644);
   try {
     createFileDurably(path, authority.pem, 0o600);
     return true;

@@ -16,7 +16,7 @@ import { dirname, resolve } from "node:path";
 import { Argument, type Command, Option } from "commander";
 
 import { isPresent } from "../../files/access.ts";
-import { makeFolderDurably, renameDurably, writeSynced } from "../../files/durable-file.ts";
+import { makeFolderDurably, replaceFileDurably } from "../../files/durable-file.ts";
 import { counted } from "../../platform/numbers.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
@@ -148,10 +148,9 @@ export function write(path: string, text: string | undefined): void {
   };
   for (let own = dirname(file); own !== dirname(made ?? file); own = dirname(own)) giveAway(own);
   // The file gets its name last: after a failure, the next run would find its text right and change nothing.
-  const temporary = `${file}.quorate-new`;
-  writeSynced(temporary, text, 0o600);
-  // Some file systems give all files the same permissions, and refuse the call.
-  if (!isNew && statSync(temporary).mode !== mode) chmodSync(temporary, mode);
-  giveAway(temporary);
-  renameDurably(temporary, file);
+  replaceFileDurably(file, text, 0o600, (draft) => {
+    // Some file systems give all files the same permissions, and refuse the call.
+    if (!isNew && statSync(draft).mode !== mode) chmodSync(draft, mode);
+    giveAway(draft);
+  });
 }
