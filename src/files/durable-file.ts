@@ -69,6 +69,15 @@ export function removeDraft(draft: string): void {
   }
 }
 
+/** A process that still runs writes to its draft more often than this. */
+const draftIdleMsMax = 10 * 60_000;
+
+/** Whether a killed process has left this draft behind. */
+export function isAbandoned(draft: string): boolean {
+  const stats = statSync(draft, { throwIfNoEntry: false });
+  return stats !== undefined && Date.now() - stats.mtimeMs > draftIdleMsMax;
+}
+
 /** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */
 export function fileBehind(path: string): string {
   // If its folder is missing, the error must name that, and not a temporary file in it.

@@ -3,7 +3,15 @@
  * Method: real agents, a backup while they run, and everything that can be wrong.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -133,6 +141,7 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     const foreign = ["mine.snapshot", `main-01234567-${time}`, `${series}old.snapshot`];
     for (const name of [...foreign, series + time, `${series}${time}.part-01234567`])
       writeFileSync(join("kept", name), "");
+    utimesSync(join("kept", `${series}${time}.part-01234567`), 0, 0);
 
     const backing = place.start(["backup", "kept", "--every", "1s", "--keep", "2", "--json"]);
     const taken = async (count: number): Promise<void> => {

@@ -32,6 +32,22 @@ test("a backup dated in the future neither holds up the next ones nor pushes the
   expect(readdirSync(folder).toSorted()).toEqual([expect.any(String), expect.any(String), future]);
 });
 
+test("a backup removes neither a newer one that another command has finished meanwhile, nor one that is being written", async () => {
+  onTestFinished(() => void vi.useRealTimers());
+  vi.setSystemTime("2020-01-02");
+  const folder = temporaryFolder();
+  const on = (day: number): string => `main-2020-01-0${day}T00-00-00.000Z.snapshot`;
+  for (const file of [on(1), `${on(1)}.part-01234567`]) writeFileSync(join(folder, file), "");
+  const slow = async (file: string): Promise<BackupReport> => {
+    vi.setSystemTime("2020-01-04");
+    await backUpTo(join(folder, on(3)));
+    return backUpTo(file);
+  };
+  const find = async (): Promise<Source> => ({ name: "main", backUpTo: slow });
+  await backUpInto(folder, { everyMs: undefined, keep: 1 }, {} as CommandContext, find, () => {});
+  expect(readdirSync(folder).toSorted()).toEqual([`${on(1)}.part-01234567`, on(2), on(3)]);
+});
+
 test("the next backup does not wait for a clock that is set back meanwhile", async () => {
   onTestFinished(() => void vi.useRealTimers());
   vi.setSystemTime("2999-01-01");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 
 import type { BackupReport } from "../../files/backup/backup-file.ts";
-import { makeFolderDurably } from "../../files/durable-file.ts";
+import { isAbandoned, makeFolderDurably } from "../../files/durable-file.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, showFailure, usageFailure } from "../failure.ts";
 import { age } from "../../platform/numbers.ts";
@@ -96,12 +96,18 @@ class Series {
     return newest === undefined ? 0 : this.#timeOf(newest);
   }
 
-  /** Keeps `taken` and the newest others, `keep` in all. Also removes older partial files, left by a killed process. */
+  /**
+   * Keeps `taken` and the newest others, `keep` in all. Also removes partial files that a killed process has left. We never remove a
+   * newer backup, because two commands at once would remove each other's and leave none.
+   */
   prune(taken: string, keep: number = Infinity): void {
     const old = this.#files("")
       .filter((file) => file !== taken)
-      .slice(keep - 1);
-    const partialFiles = this.#files("\\.part-[0-9a-f]{8}").filter((file) => file < taken);
+      .slice(keep - 1)
+      .filter((file) => file < taken);
+    const partialFiles = this.#files("\\.part-[0-9a-f]{8}").filter((file) =>
+      isAbandoned(join(this.#folder, file)),
+    );
     for (const file of [...old, ...partialFiles]) rmSync(join(this.#folder, file), { force: true });
   }
 
