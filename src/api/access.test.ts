@@ -143,6 +143,14 @@ describe("without keys", { timeout: 60_000 }, () => {
     expect(await Promise.all(calls.map(fate))).toEqual(calls.map(() => "BAD_OPTION notDone"));
   });
 
+  test("a grant with ifAbsent changes only a name that has none", async () => {
+    const { access } = (await cluster(["a"])).own;
+    await access.revoke("bob", call);
+    const grant = async (name: string) => fate(access.grant(name, "write", { ...call, ifAbsent: true }));
+    expect([await grant("ann"), await grant("bob")]).toEqual(["done", "REJECTED notDone"]);
+    expect((await access.list(call)).map(({ role }) => role)).toEqual(["write", "none"]);
+  });
+
   test("a token from a call that is repeated with its request id works", async () => {
     const { own, addresses } = await cluster(["a"]);
     const make = async (): Promise<string> => own.access.newToken("ci", "read", { ...call, requestId: "ci" });

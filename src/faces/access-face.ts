@@ -4,7 +4,7 @@ import { badOption, isList, shown } from "../core/arguments.ts";
 import { checkToken, hashOfToken, newToken, tokenBytes } from "../net/token.ts";
 import { accessMachine, type ClientRole, type Grant } from "../state/grants.ts";
 import type { GroupClient } from "./group-client.ts";
-import { callChecks, checkCall, checkName, checkRead, optional, writeChecker } from "./options.ts";
+import { callChecks, checkCall, checkFlag, checkName, checkRead, optional, writeChecker } from "./options.ts";
 import type { Call, CheckedCall, Checks, ReadCall } from "./options.ts";
 import { type Details, TableClient } from "./table-client.ts";
 
@@ -12,6 +12,8 @@ import { type Details, TableClient } from "./table-client.ts";
 export interface GrantOptions extends Call {
   /** Limits the role to keys, leases, gates, queues and motions with one of these prefixes. Not for `admin`. */
   readonly prefixes?: readonly string[] | undefined;
+  /** Rejects with `REJECTED` if the name has a grant, or is revoked. */
+  readonly ifAbsent?: boolean | undefined;
 }
 
 /** What `me` resolves to. */
@@ -52,6 +54,7 @@ const checkGrant = writeChecker("a grant", '{ prefixes: ["jobs/"] }', {
     if (isList(prefixes)) return prefixes.map((prefix) => checkName("prefix", prefix));
     throw badOption(`prefixes is ${shown(prefixes)}.`, 'Give a list of texts, like ["jobs/"].');
   }),
+  ifAbsent: checkFlag,
 } satisfies Checks<GrantOptions>);
 
 /** A token in the place of a name would stay valid, and all readers would find it in the log. */
@@ -73,8 +76,13 @@ export function accessFace(client: GroupClient): AccessFace {
     options: GrantOptions | undefined,
     proof: { readonly tokenHash?: string } = {},
   ): Promise<Grant | undefined> => {
-    const { prefixes, ...call } = checkGrant(options);
-    const details = { role: String(role), ...(prefixes !== undefined && { prefixes }), ...proof };
+    const { prefixes, ifAbsent, ...call } = checkGrant(options);
+    const details = {
+      role: String(role),
+      ...(prefixes !== undefined && { prefixes }),
+      ...(ifAbsent && { ifAbsent }),
+      ...proof,
+    };
     // A repeat by request id would get the first answer, and our new token would not be stored.
     const requestId = proof.tokenHash === undefined ? call.requestId : "";
     return change("grant", name, details, { ...call, requestId });

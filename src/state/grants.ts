@@ -113,6 +113,8 @@ function grant(table: Table, fields: Fields): Json {
   if (newHash !== undefined && table.get(tokenKey(newHash)) !== undefined)
     throw new MalformedError("this token is in use");
   const before = table.get<Grant>(grantKey(name));
+  if (before !== undefined && fields.value("ifAbsent") === true)
+    throw new MalformedError(`${name} has the role ${before.role} already`);
   // A full table must not prevent a revocation, or a lower role for all others.
   const isNew = before === undefined && role !== "none" && !name.startsWith("@");
   if (isNew && table.size - denialsIn(table).count >= limits.grantRowsMax)
