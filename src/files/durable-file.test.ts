@@ -200,3 +200,11 @@ test("a replacement that fails leaves the file, and no draft", () => {
   expect(() => whileFailing("fdatasyncSync", "ENOSPC", replace)).toThrow("ENOSPC");
   expect([readdirSync(folder), text(file)]).toEqual([["file"], "old"]);
 });
+
+test("the second of two commands that create a signing key keeps the first one's", () => {
+  const file = join(temporaryFolder(), "key");
+  createSigningKey(file);
+  const first = text(file);
+  createSigningKey(file);
+  expect(text(file)).toBe(first);
+});

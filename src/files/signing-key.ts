@@ -2,6 +2,7 @@
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { badOption } from "../core/arguments.ts";
+import { QuorateError } from "../core/errors.ts";
 import { signerOf, type Signer } from "../platform/cryptography.ts";
 import { createFileDurably } from "./durable-file.ts";
 
@@ -22,8 +23,12 @@ export function readSigningKey(path: string): Signer {
   }
 }
 
-/** Throws `DATA_EXISTS` if the file exists. */
+/** Keeps a file that exists, also if another process has just created it. */
 export function createSigningKey(path: string): void {
   const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-  createFileDurably(path, pem.toString(), 0o600);
+  try {
+    createFileDurably(path, pem.toString(), 0o600);
+  } catch (error) {
+    if (!(error instanceof QuorateError && error.code === "DATA_EXISTS")) throw error;
+  }
 }

@@ -9,6 +9,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -115,14 +116,23 @@ test("two commands that make the first keys at the same time share one authority
     expect(certificate(file).verify(certificate("authority.pem").publicKey)).toBe(true);
 });
 
-test("a key that another command has just made is not replaced, and our drafts go", async () => {
+test("a key that another command has just made is not replaced, and none of ours stays", async () => {
   const folder = temporaryFolder();
   await makeKeys(folder, { names: ["a"], isAgent: true });
-  const ours = makeKeys(folder, { names: ["b", "c"], isAgent: true });
+  const ours = makeKeys(folder, { names: ["c", "b"], isAgent: true });
   writeFileSync(join(folder, "b.pem"), "theirs");
   await expect(ours).rejects.toMatchObject({ code: "DATA_EXISTS" });
   expect(readFileSync(join(folder, "b.pem"), "utf8")).toBe("theirs");
   expect(readdirSync(folder).filter((name) => /^[bc]\./.test(name))).toEqual(["b.pem"]);
+});
+
+test("the drafts of a killed command are removed, but not those of one that runs", async () => {
+  const folder = temporaryFolder();
+  const drafts = ["killed.pem.part-01234567", "running.pem.part-01234567"];
+  for (const draft of drafts) writeFileSync(join(folder, draft), "");
+  utimesSync(join(folder, drafts[0]!), 0, 0);
+  await makeKeys(folder, { names: ["a"], isAgent: true });
+  expect(readdirSync(folder).filter((name) => name.includes(".part-"))).toEqual([drafts[1]]);
 });
 
 test("links to another disk are followed, and never replaced by an empty cluster", async () => {

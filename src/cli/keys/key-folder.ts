@@ -1,6 +1,6 @@
 /** A folder of keys: one file per agent and client, and one for the authority that signed them. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
@@ -9,6 +9,7 @@ import { isPresent } from "../../files/access.ts";
 import {
   createFileDurably,
   draftSuffix,
+  isAbandoned,
   makeFolderDurably,
   refuseExisting,
   removeDraft,
@@ -115,14 +116,35 @@ export async function makeKeys(
     // Public: curl and clients with a token verify the agents with it.
     replaceFileDurably(publicFile, trusted.join(""), 0o644);
     // The keys get their names last: after a full disk, one finished key would make us refuse the same command.
-    for (const path of new Set(keyFiles))
-      (replace === true ? renameDurably : renameNew)(path + draftSuffix, path);
-    syncFolder(folder);
+    if (replace === true) for (const path of new Set(keyFiles)) renameDurably(path + draftSuffix, path);
+    else nameAllOrNone(folder, new Set(keyFiles));
+    removeAbandonedDrafts(folder);
     const newAuthority = isNew ? pathOf(folder, authorityName) : undefined;
     return { files, newAuthority, narrowedFiles, authorityDaysLeft };
   } finally {
     for (const path of keyFiles) removeDraft(path + draftSuffix);
   }
+}
+
+/** Gives the drafts their names. Throws `DATA_EXISTS` if another command has taken one meanwhile. */
+function nameAllOrNone(folder: string, paths: ReadonlySet<string>): void {
+  const named: string[] = [];
+  try {
+    for (const path of paths) {
+      renameNew(path + draftSuffix, path);
+      named.push(path);
+    }
+  } catch (error) {
+    for (const path of named) rmSync(path);
+    throw error;
+  }
+  syncFolder(folder);
+}
+
+/** The drafts of a killed command hold valid keys. */
+function removeAbandonedDrafts(folder: string): void {
+  const drafts = readdirSync(folder).filter((name) => /\.pem\.part-[0-9a-f]{8}$/.test(name));
+  for (const draft of drafts.map((name) => join(folder, name))) if (isAbandoned(draft)) removeDraft(draft);
 }
 
 /** Throws if drafts share a file: on a disk that ignores case, that for `alice` replaces that for `Alice`, who would get alice's rights. */

@@ -5,7 +5,12 @@ import { verifyCertificate } from "../../agent/proofs/certificate.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { decodeText } from "../../core/text.ts";
 import type { ReadCall } from "../../faces/options.ts";
-import { createFileDurably, fileBehind, replaceFileDurably } from "../../files/durable-file.ts";
+import {
+  createFileDurably,
+  fileBehind,
+  refuseExisting,
+  replaceFileDurably,
+} from "../../files/durable-file.ts";
 import { readKeys } from "../../proofs/keys.ts";
 import type { StatementsProof } from "../../proofs/sealed.ts";
 import { mergeCertificates, type ProofVerdict } from "../../proofs/verify.ts";
@@ -37,8 +42,11 @@ export function withOut(command: Command): Command {
 /** Writes the bytes to `--out` and returns true. Without `--out`, prints them and returns false. */
 export function saveFile(bytes: Uint8Array, { out, force }: OutOptions, context: CommandContext): boolean {
   if (out === undefined) context.printers.out.raw(decodeText(bytes));
-  else if (force === true) replaceFileDurably(fileBehind(out), decodeText(bytes), 0o644);
-  else createFileDurably(out, decodeText(bytes), 0o644);
+  else {
+    if (force !== true) refuseExisting(out);
+    const write = force === true ? replaceFileDurably : createFileDurably;
+    write(fileBehind(out), decodeText(bytes), 0o644);
+  }
   return out !== undefined;
 }
 
