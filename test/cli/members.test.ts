@@ -43,6 +43,18 @@ const voters = ({ members }: Listed): string[] =>
     .toSorted();
 
 describe("quorate members", { timeout: 120_000 }, () => {
+  test("commands that add the same agents at once take turns, and --fresh knows their lock", async () => {
+    await using place = new Workplace();
+    await place.json(["up", "--detach"]);
+    const add = async () => place.runProcess(["members", "add", "agent_2", "agent_3"]);
+    const results = await Promise.all([add(), add(), add()]);
+    expect(results.map(({ code, stderr }) => (code === 0 ? "" : stderr))).toEqual(["", "", ""]);
+    expect(voters(await list(place))).toEqual(["agent_1", "agent_2", "agent_3"]);
+    await place.json(["down"]);
+    await place.json(["up", "--detach", "--fresh", "--yes"]);
+    await place.json(["down"]);
+  });
+
   test("taking back a replace keeps the old member, and a local backup skips one that was removed", async () => {
     await using place = new Workplace();
     await place.up("--agents", "3");

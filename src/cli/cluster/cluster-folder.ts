@@ -43,6 +43,8 @@ const foundersFileName = "founders.json";
 const logFileSuffix = ".log";
 /** Keeps keys and journals out of repositories. */
 const ignoreFile = { name: ".gitignore", text: "*\n" };
+/** A folder that `members add` locks. It can't lock the cluster's folder, because `up` in the foreground holds that. */
+export const addingFolderName = ".adding";
 /** Names that `up` and its agents create in the folder: data folders, logs, and the lock of `up`. */
 const ownName = /^(agent_\d+(\.log)?|owner\.\d+|lock-[0-9a-f]{8}\.(new|sock(\.path)?(\.new)?))$/;
 
@@ -382,7 +384,10 @@ export function clearClusterFolder(folder: string): string | undefined {
   const isOwn = (name: string): boolean =>
     name === ignoreFile.name
       ? readFileSync(join(folder, name), "utf8") === ignoreFile.text
-      : ownName.test(name) || isIgnored(name) || agents.includes(basename(name, logFileSuffix));
+      : ownName.test(name) ||
+        name === addingFolderName ||
+        isIgnored(name) ||
+        agents.includes(basename(name, logFileSuffix));
   const entries = readdirSync(folder, { withFileTypes: true });
   if (!entries.every(({ name }) => isOwn(name)))
     throw refusal(

@@ -1,11 +1,18 @@
 /** Goal: `members add` reuses only a newcomer's own folder, also after it was killed. Method: folders and lock holders made by hand. */
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { createDataFolder } from "../../files/data-folder.ts";
-import { LockHolder } from "../../files/folder-lock.ts";
-import type { CommandContext } from "../context.ts";
+import { FolderLock, LockHolder } from "../../files/folder-lock.ts";
+import { CommandContext } from "../context.ts";
+import { addingFolderName } from "./cluster-folder.ts";
 import { type Newcomers, startNewcomers } from "./newcomers.ts";
+
+function context(interrupts = new AbortController().signal): CommandContext {
+  const quiet = { write: () => {} };
+  return new CommandContext({ out: quiet, err: quiet, environment: {} }, interrupts);
+}
 
 test("a newcomer that is about to end does not count as running", async () => {
   const folder = temporaryFolder();
@@ -15,7 +22,7 @@ test("a newcomer that is about to end does not count as running", async () => {
   onTestFinished(() => looking.mockRestore());
   // With keys, the command refuses as soon as it finds an agent to start.
   const newcomers = { ids: ["b"], folder, reach: { credentials: {} }, members: [] } as unknown as Newcomers;
-  await expect(startNewcomers(newcomers, {} as CommandContext)).rejects.toThrow("b has none");
+  await expect(startNewcomers(newcomers, context())).rejects.toThrow("b has none");
 });
 
 test("a newcomer does not get the folder of another agent, as a disk that ignores case would give it", async () => {
@@ -27,5 +34,18 @@ test("a newcomer does not get the folder of another agent, as a disk that ignore
     reach: { credentials: {} },
     members: ["b"],
   } as unknown as Newcomers;
-  await expect(startNewcomers(newcomers, {} as CommandContext)).rejects.toThrow("has the data of b");
+  await expect(startNewcomers(newcomers, context())).rejects.toThrow("has the data of b");
+});
+
+test("a command waits for its turn, until Ctrl-C", async () => {
+  const folder = temporaryFolder();
+  mkdirSync(join(folder, addingFolderName));
+  const other = await FolderLock.acquire(join(folder, addingFolderName));
+  onTestFinished(() => other.release());
+  const newcomers = { ids: ["b"], folder, reach: { credentials: {} }, members: [] } as unknown as Newcomers;
+  const waiting = startNewcomers(newcomers, context());
+  const interrupted = startNewcomers(newcomers, context(AbortSignal.abort()));
+  await expect(interrupted).rejects.toMatchObject({ code: "DATA_LOCKED" });
+  other.release();
+  await expect(waiting).rejects.toThrow("b has none");
 });

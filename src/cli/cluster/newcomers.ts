@@ -1,24 +1,32 @@
 /** Creates and starts agents that join a running cluster. */
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 
 import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
 import { groupDefault, agentId } from "../../core/ids.ts";
 import type { AgentAddress, ClusterFile } from "../../files/cluster-file.ts";
 import { hostedMechanisms } from "../../driver/group-options.ts";
 import { readIdentity } from "../../files/data-folder.ts";
-import { LockHolder } from "../../files/folder-lock.ts";
+import { makeFolderDurably } from "../../files/durable-file.ts";
+import { FolderLock, LockHolder } from "../../files/folder-lock.ts";
 import { clusterIdFrom } from "../../files/cluster-id.ts";
 import type { StatusReport } from "../../net/client-wire.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import type { CommandContext } from "../context.ts";
-import { type CommandFailure, refusal, withHint } from "../failure.ts";
+import { type CommandFailure, failureFrom, refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { groupsToJoin } from "../other-groups.ts";
 import { dataHint } from "../places.ts";
 import type { AgentPlace, Reach } from "../../client/diagnosis/agent-place.ts";
 import { withProgress } from "../terminal/progress.ts";
 import { linkedAgents, queryFirst } from "../../client/diagnosis/query-agents.ts";
-import { createAgentFolder, isAgentFolder, readClusterFolder, writeAgentFile } from "./cluster-folder.ts";
+import {
+  addingFolderName,
+  createAgentFolder,
+  isAgentFolder,
+  readClusterFolder,
+  writeAgentFile,
+} from "./cluster-folder.ts";
 import { freeAddresses } from "./free-ports.ts";
 import { Cluster } from "./cluster.ts";
 import { lookAt } from "./running-agents.ts";
@@ -44,6 +52,7 @@ export interface StartedNewcomers {
 const statusMsMax = 5000;
 /** A new agent whose parent is gone ends within this time. */
 const orphanMsMax = 1000;
+const turnPollMs = 100;
 
 /** Asks a running agent, and builds the `cluster.json` for agents that join. `groups`: those that it hosts. Rejects if none answers. */
 export async function fileToJoin(
@@ -106,12 +115,38 @@ function agentsWith(
 
 /**
  * Runs agents in the background on this machine, ready to become members. Uses what already exists, so a failed call
- * can be repeated.
+ * can be repeated. Calls for one folder take turns, or each would give the agents its own ports.
  */
 export async function startNewcomers(
   newcomers: Newcomers,
   context: CommandContext,
 ): Promise<StartedNewcomers> {
+  const lock = await waitForTurn(join(newcomers.folder, addingFolderName), context);
+  try {
+    return await createAndStart(newcomers, context);
+  } finally {
+    lock.release();
+  }
+}
+
+async function waitForTurn(folder: string, context: CommandContext): Promise<FolderLock> {
+  makeFolderDurably(folder, 0o700);
+  return withProgress(context, async (tell) => {
+    tell("waiting for another `quorate members add`");
+    for (;;) {
+      try {
+        // oxlint-disable-next-line no-await-in-loop -- one attempt after the other
+        return await FolderLock.acquire(folder);
+      } catch (error) {
+        if (failureFrom(error).code !== "DATA_LOCKED" || context.interrupts.aborted) throw error;
+      }
+      // oxlint-disable-next-line no-await-in-loop -- the same
+      await setTimeout(turnPollMs);
+    }
+  });
+}
+
+async function createAndStart(newcomers: Newcomers, context: CommandContext): Promise<StartedNewcomers> {
   const { ids, folder } = newcomers;
   await makeFolders(newcomers, context.interrupts);
   const places = (readClusterFolder(folder) ?? []).filter(({ id }) => ids.includes(id));

@@ -190,7 +190,7 @@ async function lockClusterFolder(folder: string): Promise<FolderLock> {
   }
 }
 
-/** Moves the folder aside under its lock, so that no running agent loses it. Returns where the data is. */
+/** Moves the folder aside, unless its agents run or are being started. Returns where the data is. */
 async function clear(folder: string): Promise<string | undefined> {
   if (isVacant(folder)) return undefined;
   const lock = await lockClusterFolder(folder);
