@@ -15,6 +15,7 @@ import { freePort, temporaryFolder } from "../../test/support/runtime.ts";
 import { ClientPool } from "../client/client-pool.ts";
 import { RemoteBackup } from "../client/remote-backup.ts";
 import { QuorateError } from "../core/errors.ts";
+import type { GrantOptions } from "../faces/access-face.ts";
 import { standardState, type BuiltInState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
 import { defineMachine } from "../state/index.ts";
@@ -143,12 +144,18 @@ describe("without keys", { timeout: 60_000 }, () => {
     expect(await Promise.all(calls.map(fate))).toEqual(calls.map(() => "BAD_OPTION notDone"));
   });
 
-  test("a grant with ifAbsent changes only a name that has none", async () => {
+  test("a grant with `expected` replaces only that role and those prefixes", async () => {
     const { access } = (await cluster(["a"])).own;
-    await access.revoke("bob", call);
-    const grant = async (name: string) => fate(access.grant(name, "write", { ...call, ifAbsent: true }));
-    expect([await grant("ann"), await grant("bob")]).toEqual(["done", "REJECTED notDone"]);
-    expect((await access.list(call)).map(({ role }) => role)).toEqual(["write", "none"]);
+    await access.grant("bob", "read", { ...call, prefixes: ["x/"] });
+    const [listed] = await access.list(call);
+    const grant = async (name: string, expected: GrantOptions["expected"]) =>
+      fate(access.grant(name, "write", { ...call, expected }));
+    for (const outdated of [null, { role: "read" }, { role: "write", prefixes: ["x/"] }] as const)
+      expect(await grant("bob", outdated)).toBe("REJECTED notDone");
+    expect(await grant("ann", listed)).toBe("REJECTED notDone");
+    expect(await grant("ann", "read" as never)).toBe("BAD_OPTION notDone");
+    expect(await access.list(call)).toEqual([listed]);
+    expect([await grant("ann", null), await grant("bob", listed)]).toEqual(["done", "done"]);
   });
 
   test("a token from a call that is repeated with its request id works", async () => {

@@ -4,12 +4,13 @@ import { type Command, Option } from "commander";
 import { groupDefault } from "../core/ids.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { type ClientRole, type Grant, localClients, otherCertificates } from "../state/grants.ts";
+import { changeGrants } from "./change-grants.ts";
 import { type OpenLog, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { newCommand, repeatedOption, withCommands } from "./options.ts";
 import { tableLines } from "./terminal/table.ts";
 import { shownText } from "./input/values.ts";
-import type { OwnRights } from "../faces/access-face.ts";
+import type { GrantOptions, OwnRights } from "../faces/access-face.ts";
 import { usageFailure } from "./failure.ts";
 
 interface RoleOptions {
@@ -67,9 +68,10 @@ function tokenCommand(context: CommandContext): Command {
     .argument("<name>", "whose token it is")
     .option("--pin", "ask the first agent that answers, not the leader; for one with --local-admin");
   return useGroup(context, withRole(command), async (group, name: string, options: RoleOptions) => {
-    const grant = await grantOf(group, name, options);
-    const { log, call } = group;
-    const token = await log.access.newToken(name, options.role, { ...call, prefixes: grant.prefixes });
+    const grant = wantedGrant(name, options);
+    const token = await keepingPrefixes(group, name, options, async (call) =>
+      group.log.access.newToken(name, options.role, call),
+    );
     await context.deliver(
       { ...grant, token },
       [token],
@@ -90,9 +92,10 @@ function grantCommand(context: CommandContext): Command {
     `quorate access grant ${otherCertificates} --role read     # certificates that are not listed`,
   ]).argument("<name>", "the name in the certificate, or that of the token");
   return useGroup(context, withRole(command), async (group, name: string, options: RoleOptions) => {
-    const grant = await grantOf(group, name, options);
-    const { log, call } = group;
-    const before = await log.access.grant(name, grant.role, { ...call, prefixes: grant.prefixes });
+    const grant = wantedGrant(name, options);
+    const before = await keepingPrefixes(group, name, options, async (call) =>
+      group.log.access.grant(name, grant.role, call),
+    );
     const line = `${shownText(name)} has the role ${roleText(grant)}, for ${proofText({ ...before, ...grant })}`;
     context.result({ ...grant, before: before ?? null }, [line]);
   });
@@ -125,21 +128,28 @@ function withRole(command: Command): Command {
     .addOption(new Option("--everywhere", "lift the prefixes that the name had").conflicts("prefix"));
 }
 
-/** Drops a name's prefixes only with `--everywhere` or the role admin: otherwise a lower role could expose more keys. */
-async function grantOf(
-  { log, call }: OpenLog,
+function wantedGrant(name: string, { role, prefix }: RoleOptions): Grant {
+  return { name, role, ...(prefix.length > 0 && { prefixes: prefix }) };
+}
+
+/** Lets `grant` drop a name's prefixes only with `--everywhere` or the role admin: otherwise a lower role could expose more keys. */
+async function keepingPrefixes<T>(
+  group: OpenLog,
   name: string,
   { role, prefix, everywhere }: RoleOptions,
-): Promise<Grant> {
-  if (prefix.length > 0) return { name, role, prefixes: prefix };
-  const grants = everywhere === true || role === "admin" ? [] : await log.access.list(call);
-  const { prefixes } = grants.find((grant) => grant.name === name) ?? {};
-  if (prefixes === undefined) return { name, role };
-  const again = prefixes.map((each) => `--prefix ${shellQuoted(each)}`).join(" ");
-  throw usageFailure(
-    `${shownText(name)} is limited to prefixes.`,
-    `Keep them with ${again}, or lift them with --everywhere.`,
-  );
+  grant: (options: GrantOptions) => Promise<T>,
+): Promise<T> {
+  if (prefix.length > 0) return grant({ ...group.call, prefixes: prefix });
+  if (everywhere === true || role === "admin") return grant(group.call);
+  return changeGrants(group, async (grantOf) => {
+    const expected = grantOf(name);
+    if (expected?.prefixes === undefined) return grant({ ...group.call, expected });
+    const again = expected.prefixes.map((each) => `--prefix ${shellQuoted(each)}`).join(" ");
+    throw usageFailure(
+      `${shownText(name)} is limited to prefixes.`,
+      `Keep them with ${again}, or lift them with --everywhere.`,
+    );
+  });
 }
 
 function roleText({ role, prefixes }: OwnRights): string {

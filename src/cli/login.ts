@@ -2,10 +2,10 @@
 import type { Command } from "commander";
 
 import { groupDefault } from "../core/ids.ts";
-import type { ClientRole } from "../state/grants.ts";
-import { type OpenLog, rightsIn, useGroup } from "./connection.ts";
+import { changeGrants } from "./change-grants.ts";
+import { rightsIn, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
-import { failureFrom, refusal } from "./failure.ts";
+import { refusal } from "./failure.ts";
 import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
 import { newCommand } from "./options.ts";
 import { shownText } from "./input/values.ts";
@@ -28,21 +28,23 @@ export function loginCommand(context: CommandContext): Command {
     const me = await rightsIn(group);
     let role = me.name === name ? me.role : undefined;
     if (me.role === "admin") {
-      let granted = await roleOf(name, group);
-      if (granted === undefined && !name.startsWith("@")) {
-        granted = await grantIfAbsent(name, role ?? "write", group);
-        if (granted === undefined && url.startsWith("https:") && me.name !== name)
+      const own = role ?? "write";
+      role = await changeGrants(group, async (grantOf) => {
+        const granted = grantOf(name)?.role;
+        if (granted === "none")
+          throw refusal(
+            "REJECTED",
+            `${shownText(name)} is revoked.`,
+            "Give it a role first, with `quorate access grant`.",
+          );
+        if (granted !== undefined || name.startsWith("@")) return granted ?? own;
+        await log.access.grant(name, own, { ...call, expected: null });
+        if (url.startsWith("https:") && me.name !== name)
           context.note(
             `${shownText(name)} had no role of its own. Now a certificate of that name has the role write, too.`,
           );
-      }
-      if (granted === "none")
-        throw refusal(
-          "REJECTED",
-          `${shownText(name)} is revoked.`,
-          "Give it a role first, with `quorate access grant`.",
-        );
-      role = granted ?? role ?? "write";
+        return own;
+      });
     }
     const query = options.group === groupDefault ? "" : `?group=${options.group}`;
     const link = `${url}/${query}#${new URLSearchParams({ login: await log.access.newLogin(name, call), name }).toString()}`;
@@ -55,24 +57,4 @@ export function loginCommand(context: CommandContext): Command {
       `It signs one browser in as ${shownText(name)}, with the role ${role}, within five minutes.`,
     ]);
   });
-}
-
-async function roleOf(name: string, { log, call }: OpenLog): Promise<ClientRole | undefined> {
-  return (await log.access.list(call)).find((grant) => grant.name === name)?.role;
-}
-
-/** If another admin has just granted or revoked a role, we must not undo that. Then this resolves to that role. */
-async function grantIfAbsent(
-  name: string,
-  role: ClientRole,
-  group: OpenLog,
-): Promise<ClientRole | undefined> {
-  try {
-    await group.log.access.grant(name, role, { ...group.call, ifAbsent: true });
-    return undefined;
-  } catch (error) {
-    const theirs = failureFrom(error).code === "REJECTED" ? await roleOf(name, group) : undefined;
-    if (theirs === undefined) throw error;
-    return theirs;
-  }
 }

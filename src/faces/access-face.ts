@@ -1,10 +1,10 @@
 /** The handle of a group's roles. */
 import { randomBytes } from "node:crypto";
-import { badOption, isList, shown } from "../core/arguments.ts";
+import { badOption, isList, isRecord, shown } from "../core/arguments.ts";
 import { checkToken, hashOfToken, newToken, tokenBytes } from "../net/token.ts";
-import { accessMachine, type ClientRole, type Grant } from "../state/grants.ts";
+import { accessMachine, type ClientRole, expectationOf, type Grant } from "../state/grants.ts";
 import type { GroupClient } from "./group-client.ts";
-import { callChecks, checkCall, checkFlag, checkName, checkRead, optional, writeChecker } from "./options.ts";
+import { callChecks, checkCall, checkName, checkRead, optional, writeChecker } from "./options.ts";
 import type { Call, CheckedCall, Checks, ReadCall } from "./options.ts";
 import { type Details, TableClient } from "./table-client.ts";
 
@@ -12,8 +12,8 @@ import { type Details, TableClient } from "./table-client.ts";
 export interface GrantOptions extends Call {
   /** Limits the role to keys, leases, gates, queues and motions with one of these prefixes. Not for `admin`. */
   readonly prefixes?: readonly string[] | undefined;
-  /** Rejects with `REJECTED` if the name has a grant, or is revoked. */
-  readonly ifAbsent?: boolean | undefined;
+  /** Rejects with `REJECTED` unless the name still has this role and these prefixes, as `list` gave them. `null`: it has no grant. */
+  readonly expected?: Pick<Grant, "role" | "prefixes"> | null | undefined;
 }
 
 /** What `me` resolves to. */
@@ -54,7 +54,11 @@ const checkGrant = writeChecker("a grant", '{ prefixes: ["jobs/"] }', {
     if (isList(prefixes)) return prefixes.map((prefix) => checkName("prefix", prefix));
     throw badOption(`prefixes is ${shown(prefixes)}.`, 'Give a list of texts, like ["jobs/"].');
   }),
-  ifAbsent: checkFlag,
+  expected: optional((expected) => {
+    if (expected === null || (isRecord(expected) && typeof expected["role"] === "string"))
+      return expectationOf(expected as Grant | null);
+    throw badOption(`expected is ${shown(expected)}.`, "Give a grant from list(), or null for none.");
+  }),
 } satisfies Checks<GrantOptions>);
 
 /** A token in the place of a name would stay valid, and all readers would find it in the log. */
@@ -76,11 +80,11 @@ export function accessFace(client: GroupClient): AccessFace {
     options: GrantOptions | undefined,
     proof: { readonly tokenHash?: string } = {},
   ): Promise<Grant | undefined> => {
-    const { prefixes, ifAbsent, ...call } = checkGrant(options);
+    const { prefixes, expected, ...call } = checkGrant(options);
     const details = {
       role: String(role),
       ...(prefixes !== undefined && { prefixes }),
-      ...(ifAbsent && { ifAbsent }),
+      ...(expected !== undefined && { expected }),
       ...proof,
     };
     // A repeat by request id would get the first answer, and our new token would not be stored.

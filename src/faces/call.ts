@@ -7,7 +7,7 @@ import { deniedError, takesPart, type Gateway } from "../net/gateway.ts";
 import { deniedStart } from "../state/access.ts";
 import { noSuchCall } from "../state/calls.ts";
 import { gatesAreFull } from "../state/gates.ts";
-import { accessMachine, grantsAreFull, noOwnRole } from "../state/grants.ts";
+import { accessMachine, grantHasChanged, grantsAreFull, noOwnRole } from "../state/grants.ts";
 import { motionsAreFull } from "../state/motions.ts";
 import { queuesAreFull } from "../state/queues.ts";
 import { idIsTaken } from "../state/request-ids.ts";
@@ -168,6 +168,7 @@ const remedies = new Map([
     "All queues share the limit: see `quorate queue`. Start workers, or delete dead letters: `quorate queue remove`, or queues.remove for many.",
   ],
   [grantsAreFull, "A revoked name still counts. Use a name that `quorate access` lists."],
+  [grantHasChanged, "Another admin has changed it. Look at `quorate access`, then try again."],
   [noOwnRole, "A browser can't use the role of @others. Ask an admin to run `quorate login` for this name."],
   [idIsTaken, "Give this command a new request id. Reuse an id only to repeat the same command."],
   [statementsAreFull, "Statements can't be deleted. Store further ones in another group."],

@@ -5,7 +5,7 @@
  * backups may be read by others.
  */
 import { limits, MalformedError } from "../core/index.ts";
-import type { Json } from "../core/json.ts";
+import { canonicalJson, type Json } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import type { Table, TableMachineParts } from "./table.ts";
 import { addDenial, denialsIn, wasDenied } from "./denials.ts";
@@ -102,6 +102,12 @@ export function grantParts(state: GrantContext): TableMachineParts {
 
 export const grantsAreFull: string = `there are ${limits.grantRowsMax} grants and tokens already`;
 export const noOwnRole = "has no role of its own";
+export const grantHasChanged = "the name has another grant than expected";
+
+/** The field `expected` of a command that may replace only this grant. */
+export function expectationOf(one: Pick<Grant, "role" | "prefixes"> | null): Json {
+  return one && { role: one.role, prefixes: one.prefixes ?? [] };
+}
 
 /**
  * Sets a name's role, and returns the previous grant. The name's token and browsers stay, unless there is a new token or the
@@ -113,8 +119,9 @@ function grant(table: Table, fields: Fields): Json {
   if (newHash !== undefined && table.get(tokenKey(newHash)) !== undefined)
     throw new MalformedError("this token is in use");
   const before = table.get<Grant>(grantKey(name));
-  if (before !== undefined && fields.value("ifAbsent") === true)
-    throw new MalformedError(`${name} has the role ${before.role} already`);
+  const expected = fields.value("expected");
+  if (expected !== undefined && canonicalJson(expected) !== canonicalJson(expectationOf(before ?? null)))
+    throw new MalformedError(grantHasChanged);
   // A full table must not prevent a revocation, or a lower role for all others.
   const isNew = before === undefined && role !== "none" && !name.startsWith("@");
   if (isNew && table.size - denialsIn(table).count >= limits.grantRowsMax)

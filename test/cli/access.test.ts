@@ -6,8 +6,9 @@ import { spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 
+import { TableClient } from "../../src/faces/table-client.ts";
 import { freePort } from "../support/runtime.ts";
 import { root, Workplace } from "./harness.ts";
 
@@ -118,4 +119,40 @@ test("new keys name the hosts that were given", async () => {
     new X509Certificate(readFileSync(join(place.folder, "keys/c.pem"))).checkIP("192.0.2.1"),
   ).toBeDefined();
   expect(await place.run(["keys", "b", "--host", "example.com:7400"])).toMatchObject({ code: 2 });
+});
+
+test("commands don't undo what another admin has changed since they listed the grants", async () => {
+  await using place = new Workplace();
+  await place.serve();
+  const list = vi.spyOn(TableClient.prototype, "list");
+  onTestFinished(() => list.mockRestore());
+  /** The next lists look as they did before the first grant. */
+  const outdate = (count: number): void => {
+    for (let at = 0; at < count; at++) list.mockResolvedValueOnce([]);
+  };
+  const roles = async (token: string) => (await place.runAs(token, ["access", "list", "--json"])).stdout;
+  const admin = String((await place.json(["access", "token", "admin", "--role", "admin"]))["token"]);
+  await place.json(["access", "revoke", "ann"]);
+  await place.json(["access", "grant", "bob", "--role", "read", "--prefix", "x/"]);
+  const before = await roles(admin);
+  outdate(1);
+  expect((await place.run(["login", "ann"])).stderr).toContain("ann is revoked");
+  for (const command of ["grant", "token"]) {
+    outdate(1);
+    expect((await place.run(["access", command, "bob", "--role", "write"])).stderr).toContain("limited to");
+  }
+  expect(await roles(admin)).toBe(before);
+
+  // It lists the rules, and then the grants twice.
+  outdate(3);
+  const rule = ["gates", "rule", "a:*", "--of", "bob"];
+  expect(await place.json(rule)).toMatchObject({ admin: { name: "admin-2" } });
+  await place.runAs(admin, ["access", "revoke", "@local"]);
+  const revoked = await roles(admin);
+  outdate(3);
+  expect(await place.runAs(admin, rule)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining("From now on") as string,
+  });
+  expect(await roles(admin)).toBe(revoked);
 });

@@ -5,9 +5,8 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 
-import { TableClient } from "../../src/faces/table-client.ts";
 import { freePort } from "../support/runtime.ts";
 import { type Finished, Workplace, allGone, leftBehind, root, takePort } from "./harness.ts";
 
@@ -142,11 +141,6 @@ describe("init and agent", { timeout: 60_000 }, () => {
     expect((await place.json(["login", "ann", "--data", "a"]))["link"]).toContain(`http://${address}/`);
     await place.run(["access", "revoke", "ann", "--data", "a"]);
     expect((await place.run(["login", "ann", "--data", "a"])).stderr).toContain("quorate access grant");
-    // The same if the revocation comes right after the command has listed the roles.
-    const list = vi.spyOn(TableClient.prototype, "list").mockResolvedValueOnce([]);
-    onTestFinished(() => list.mockRestore());
-    expect((await place.run(["login", "ann", "--data", "a"])).stderr).toContain("ann is revoked");
-    expect(list).toHaveBeenCalledTimes(2);
     // A process manager stops it with SIGINT, and not through the channel.
     expect(await agent.end("SIGINT")).toBe(0);
     expect(agent.stdout).toContain(`a listens on ${address}`);

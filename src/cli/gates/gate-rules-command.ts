@@ -3,6 +3,7 @@ import { type Command, Option } from "commander";
 
 import { type CertificateRule, type GateRule, isSameRule } from "../../state/gate-rules.ts";
 import { localClients, otherCertificates } from "../../state/grants.ts";
+import { changeGrants } from "../change-grants.ts";
 import { openLog, type OpenLog, rightsIn, useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
@@ -123,9 +124,7 @@ async function setRule(
     .map((grant) => shownText(grant.name));
   if (withTokens.length > 0)
     context.note(`Check that you know who has the tokens of ${withTokens.join(", ")}.`);
-  let name = "admin";
-  for (let number = 2; grants.some((grant) => grant.name === name); number++) name = `admin-${number}`;
-  const token = isProven ? undefined : await log.access.newToken(name, "admin", call);
+  const { name, token } = isProven ? {} : await newAdmin(group);
   const lines = [ruleLine(rule), "From now on, clients without a token or certificate have the role write."];
   const handedOver = [
     `QUORATE_ACCESS_TOKEN=${token}`,
@@ -142,7 +141,21 @@ async function setRule(
   // Ctrl-C must not stop us halfway: a repeat would find nothing to do.
   const toTheEnd = { ...call, signal: undefined };
   const { access } = admin.log;
-  await access.grant(localClients, "write", toTheEnd);
+  await changeGrants({ log: admin.log, call: toTheEnd }, async (grantOf) => {
+    const expected = grantOf(localClients);
+    // Another admin may have given them a lower role meanwhile.
+    if ((expected?.role ?? "admin") === "admin")
+      await access.grant(localClients, "write", { ...toTheEnd, expected });
+  });
   // Until now, any program on the machine could sign in under any name.
   for (const grant of await access.list(toTheEnd)) await access.signOut(grant.name, toTheEnd);
+}
+
+/** Makes a token under a name that nobody has. */
+async function newAdmin(group: OpenLog): Promise<{ readonly name: string; readonly token: string }> {
+  return changeGrants(group, async (grantOf) => {
+    let name = "admin";
+    for (let number = 2; grantOf(name) !== null; number++) name = `admin-${number}`;
+    return { name, token: await group.log.access.newToken(name, "admin", { ...group.call, expected: null }) };
+  });
 }
