@@ -119,11 +119,11 @@ test("two commands that make the first keys at the same time share one authority
 test("a key that another command has just made is not replaced, and none of ours stays", async () => {
   const folder = temporaryFolder();
   await makeKeys(folder, { names: ["a"], isAgent: true });
-  const ours = makeKeys(folder, { names: ["c", "b"], isAgent: true });
-  writeFileSync(join(folder, "b.pem"), "theirs");
+  const ours = makeKeys(folder, { names: ["b", "c"], isAgent: true });
+  writeFileSync(join(folder, "c.pem"), "theirs");
   await expect(ours).rejects.toMatchObject({ code: "DATA_EXISTS" });
-  expect(readFileSync(join(folder, "b.pem"), "utf8")).toBe("theirs");
-  expect(readdirSync(folder).filter((name) => /^[bc]\./.test(name))).toEqual(["b.pem"]);
+  expect(readFileSync(join(folder, "c.pem"), "utf8")).toBe("theirs");
+  expect(readdirSync(folder).filter((name) => /^[bc]\./.test(name))).toEqual(["c.pem"]);
 });
 
 test("the drafts of a killed command are removed, but not those of one that runs", async () => {

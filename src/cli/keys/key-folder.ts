@@ -130,7 +130,8 @@ export async function makeKeys(
 function nameAllOrNone(folder: string, paths: ReadonlySet<string>): void {
   const named: string[] = [];
   try {
-    for (const path of paths) {
+    // In one order for all commands, so that one of two wins.
+    for (const path of [...paths].toSorted()) {
       renameNew(path + draftSuffix, path);
       named.push(path);
     }
