@@ -205,8 +205,10 @@ function changing<Given extends readonly unknown[]>(
         folder: clusterFolder(options.data),
         reach: reachOf(options),
         running: agentPlaces(options),
+        members: async () => membersIn(await statusOf(group)).map(({ id }) => id),
+        timeoutMs: options.timeout,
       };
-      const started = await startNewcomers({ ids: here, members: known, ...at }, context);
+      const started = await startNewcomers({ ids: here, ...at }, context);
       addresses = { ...addresses, ...started.addresses };
       signal = AbortSignal.any([signal, started.ended]);
     }

@@ -141,6 +141,7 @@ export function agentFoldersIn(folder: string): string[] {
       (entry) =>
         (entry.isDirectory() || isLinkToFolder(join(folder, entry.name))) &&
         !isIgnored(entry.name) &&
+        entry.name !== addingFolderName &&
         isAgentFolder(join(folder, entry.name)),
     )
     .map((entry) => join(folder, entry.name))

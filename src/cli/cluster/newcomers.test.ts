@@ -14,6 +14,11 @@ function context(interrupts = new AbortController().signal): CommandContext {
   return new CommandContext({ out: quiet, err: quiet, environment: {} }, interrupts);
 }
 
+function withKeys(id: string, folder: string, members: readonly string[]): Newcomers {
+  const reach = { credentials: {} } as Newcomers["reach"];
+  return { ids: [id], folder, reach, running: [], members: async () => members, timeoutMs: 60_000 };
+}
+
 test("a newcomer that is about to end does not count as running", async () => {
   const folder = temporaryFolder();
   createDataFolder(join(folder, "b"), { agent: "b" });
@@ -21,31 +26,30 @@ test("a newcomer that is about to end does not count as running", async () => {
   const looking = vi.spyOn(LockHolder, "of").mockResolvedValue(ending);
   onTestFinished(() => looking.mockRestore());
   // With keys, the command refuses as soon as it finds an agent to start.
-  const newcomers = { ids: ["b"], folder, reach: { credentials: {} }, members: [] } as unknown as Newcomers;
+  const newcomers = withKeys("b", folder, []);
   await expect(startNewcomers(newcomers, context())).rejects.toThrow("b has none");
 });
 
 test("a newcomer does not get the folder of another agent, as a disk that ignores case would give it", async () => {
   const folder = temporaryFolder();
   createDataFolder(join(folder, "B"), { agent: "b" });
-  const newcomers = {
-    ids: ["B"],
-    folder,
-    reach: { credentials: {} },
-    members: ["b"],
-  } as unknown as Newcomers;
+  const newcomers = withKeys("B", folder, ["b"]);
   await expect(startNewcomers(newcomers, context())).rejects.toThrow("has the data of b");
 });
 
-test("a command waits for its turn, until Ctrl-C", async () => {
+test("a command waits for its turn until Ctrl-C or its timeout, and then asks for the members", async () => {
   const folder = temporaryFolder();
   mkdirSync(join(folder, addingFolderName));
   const other = await FolderLock.acquire(join(folder, addingFolderName));
   onTestFinished(() => other.release());
-  const newcomers = { ids: ["b"], folder, reach: { credentials: {} }, members: [] } as unknown as Newcomers;
-  const waiting = startNewcomers(newcomers, context());
+  const members: string[] = [];
+  const newcomers = withKeys("b", folder, members);
+  const waiting = startNewcomers({ ...newcomers, members: async () => [...members] }, context());
   const interrupted = startNewcomers(newcomers, context(AbortSignal.abort()));
-  await expect(interrupted).rejects.toMatchObject({ code: "DATA_LOCKED" });
+  await expect(interrupted).rejects.toMatchObject({ failure: { code: "ABORTED" } });
+  const impatient = startNewcomers({ ...newcomers, timeoutMs: 1 }, context());
+  await expect(impatient).rejects.toMatchObject({ failure: { code: "DATA_LOCKED" } });
+  members.push("b");
   other.release();
-  await expect(waiting).rejects.toThrow("b has none");
+  await expect(waiting).rejects.toThrow("b is a member already");
 });

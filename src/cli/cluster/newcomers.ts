@@ -13,7 +13,7 @@ import { clusterIdFrom } from "../../files/cluster-id.ts";
 import type { StatusReport } from "../../net/client-wire.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import type { CommandContext } from "../context.ts";
-import { type CommandFailure, failureFrom, refusal, withHint } from "../failure.ts";
+import { type CommandFailure, failureFrom, interruption, refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { groupsToJoin } from "../other-groups.ts";
 import { dataHint } from "../places.ts";
@@ -38,8 +38,10 @@ export interface Newcomers {
   /** How to reach the running agents. */
   readonly reach: Reach;
   readonly running: readonly AgentPlace[];
-  /** The current members. */
-  readonly members: readonly string[];
+  /** Asks for the current members. They may change while we wait for our turn. */
+  readonly members: () => Promise<readonly string[]>;
+  /** How long to wait for our turn. */
+  readonly timeoutMs: number;
 }
 
 export interface StartedNewcomers {
@@ -121,7 +123,7 @@ export async function startNewcomers(
   newcomers: Newcomers,
   context: CommandContext,
 ): Promise<StartedNewcomers> {
-  const lock = await waitForTurn(join(newcomers.folder, addingFolderName), context);
+  const lock = await waitForTurn(newcomers, context);
   try {
     return await createAndStart(newcomers, context);
   } finally {
@@ -129,17 +131,23 @@ export async function startNewcomers(
   }
 }
 
-async function waitForTurn(folder: string, context: CommandContext): Promise<FolderLock> {
-  makeFolderDurably(folder, 0o700);
+async function waitForTurn({ folder, timeoutMs }: Newcomers, context: CommandContext): Promise<FolderLock> {
+  const path = join(folder, addingFolderName);
+  makeFolderDurably(path, 0o700);
+  const endsAtMs = performance.now() + timeoutMs;
+  const busy = `Another \`quorate members add\` is still starting agents in ${folder}.`;
+  const hint = "Nothing was changed. Repeat the command once that one has ended.";
   return withProgress(context, async (tell) => {
     tell("waiting for another `quorate members add`");
     for (;;) {
       try {
         // oxlint-disable-next-line no-await-in-loop -- one attempt after the other
-        return await FolderLock.acquire(folder);
+        return await FolderLock.acquire(path);
       } catch (error) {
-        if (failureFrom(error).code !== "DATA_LOCKED" || context.interrupts.aborted) throw error;
+        if (failureFrom(error).code !== "DATA_LOCKED") throw error;
       }
+      if (context.interrupts.aborted) throw interruption(busy, hint);
+      if (performance.now() >= endsAtMs) throw refusal("DATA_LOCKED", busy, hint);
       // oxlint-disable-next-line no-await-in-loop -- the same
       await setTimeout(turnPollMs);
     }
@@ -186,9 +194,10 @@ async function keepsRunning(dataFolder: string, signal: AbortSignal): Promise<bo
 
 /** Creates the missing folders. Agents that are neither members nor running get new ports and the current list of agents. */
 async function makeFolders(
-  { ids, folder, reach, running, members }: Newcomers,
+  { ids, folder, reach, running, members: currentMembers }: Newcomers,
   signal: AbortSignal,
 ): Promise<void> {
+  const members = await currentMembers();
   const waiting: string[] = [];
   for (const id of ids) {
     const dataFolder = join(folder, id);
