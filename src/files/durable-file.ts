@@ -19,8 +19,14 @@ import {
 import { dirname, resolve } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
 
-/** Ends the names of this process's temporary files. Not its process id, which repeats in containers that share a folder. */
-export const draftSuffix: string = `.part-${randomBytes(4).toString("hex")}`;
+/** Drawn at its first use, because most commands write no file. Not the process id, which repeats in containers that share a folder. */
+let draftSuffix: string | undefined;
+
+/** This process's temporary name for a file. */
+export function draftOf(path: string): string {
+  draftSuffix ??= `.part-${randomBytes(4).toString("hex")}`;
+  return path + draftSuffix;
+}
 
 /**
  * Writes a temporary file, syncs it, renames it, and syncs the folder. Only for a folder that no other process writes: the temporary
@@ -38,7 +44,7 @@ export function replaceFileDurably(
   mode: number,
   prepare?: (draft: string) => void,
 ): void {
-  const draft = path + draftSuffix;
+  const draft = draftOf(path);
   try {
     writeSynced(draft, text, mode);
     prepare?.(draft);
@@ -50,7 +56,7 @@ export function replaceFileDurably(
 
 /** Like {@link replaceFileDurably}, but throws `DATA_EXISTS` if the file exists, also if another process is just creating it. */
 export function createFileDurably(path: string, text: string, mode: number): void {
-  const draft = fileBehind(path) + draftSuffix;
+  const draft = draftOf(fileBehind(path));
   try {
     writeSynced(draft, text, mode);
     renameNew(draft, path);

@@ -20,7 +20,7 @@ import * as v from "valibot";
 import { expect, test, vi } from "vitest";
 
 import { run as quorate } from "../../src/cli/program.ts";
-import { draftSuffix } from "../../src/files/durable-file.ts";
+import { draftOf } from "../../src/files/durable-file.ts";
 import { connect } from "../../src/index.ts";
 import { allGone, Running, Workplace } from "./harness.ts";
 import { host } from "./mcp-client.ts";
@@ -293,7 +293,7 @@ test("setup asks first, keeps other settings, and --remove undoes it", slow, asy
     flag: "a",
   });
   // If the hooks can't be removed, their script stays.
-  const inTheWay = path(`.claude/settings.json${draftSuffix}`);
+  const inTheWay = path(draftOf(".claude/settings.json"));
   mkdirSync(inTheWay);
   const silent = { write: () => true };
   const world = { out: silent, err: silent, environment: { CLAUDE_CONFIG_DIR: path(".claude") } };

@@ -17,7 +17,7 @@ import {
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 
-import { draftSuffix } from "../../src/files/durable-file.ts";
+import { draftOf } from "../../src/files/durable-file.ts";
 import { freePort, until } from "../support/runtime.ts";
 import { root, Workplace } from "./harness.ts";
 
@@ -196,7 +196,7 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     // These links stand for a disk that ignores case.
     symlinkSync("Cyd.pem", "keys/cyd.pem");
     const before = readdirSync("keys");
-    symlinkSync(`Ann.pem${draftSuffix}`, `keys/ann.pem${draftSuffix}`);
+    symlinkSync(draftOf("Ann.pem"), draftOf("keys/ann.pem"));
     expect((await place.run(["keys", "Ann", "ann"])).stderr).toContain("Ann and ann would share one file");
     expect((await place.run(["keys", "cyd", "--force"])).stderr).toContain(
       "cyd and Cyd would share one file",

@@ -19,7 +19,7 @@ import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { agentId } from "../../core/ids.ts";
 import type { ClusterFile } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
-import { draftSuffix } from "../../files/durable-file.ts";
+import { draftOf } from "../../files/durable-file.ts";
 import { whileFailing } from "../../files/test-failing.ts";
 import { failureFrom } from "../failure.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
@@ -91,7 +91,7 @@ test.each(["b.pem", "authority.crt"])(
   "if the disk refuses %s, the same request works later",
   async (file) => {
     const [folder, request] = [temporaryFolder(), { names: ["a", "b", "a"], isAgent: true }];
-    const obstacle = join(folder, file + draftSuffix);
+    const obstacle = join(folder, draftOf(file));
     mkdirSync(obstacle);
     await expect(makeKeys(folder, request)).rejects.toThrow(obstacle);
     rmSync(obstacle, { recursive: true });

@@ -8,7 +8,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { isPresent } from "../../files/access.ts";
 import {
   createFileDurably,
-  draftSuffix,
+  draftOf,
   isAbandoned,
   makeFolderDurably,
   refuseExisting,
@@ -110,19 +110,19 @@ export async function makeKeys(
       const hosts = given.length > 0 ? given : folders.flatMap((one) => hostsIn(pathOf(one, name)));
       // oxlint-disable-next-line no-await-in-loop -- one file after the other
       const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
-      writeSynced(pathOf(folder, name) + draftSuffix, pem, 0o600);
+      writeSynced(draftOf(pathOf(folder, name)), pem, 0o600);
     }
     const files = describeDrafts(folder, names);
     // Public: curl and clients with a token verify the agents with it.
     replaceFileDurably(publicFile, trusted.join(""), 0o644);
     // The keys get their names last: after a full disk, one finished key would make us refuse the same command.
-    if (replace === true) for (const path of new Set(keyFiles)) renameDurably(path + draftSuffix, path);
+    if (replace === true) for (const path of new Set(keyFiles)) renameDurably(draftOf(path), path);
     else nameAllOrNone(folder, new Set(keyFiles));
     removeAbandonedDrafts(folder);
     const newAuthority = isNew ? pathOf(folder, authorityName) : undefined;
     return { files, newAuthority, narrowedFiles, authorityDaysLeft };
   } finally {
-    for (const path of keyFiles) removeDraft(path + draftSuffix);
+    for (const path of keyFiles) removeDraft(draftOf(path));
   }
 }
 
@@ -132,7 +132,7 @@ function nameAllOrNone(folder: string, paths: ReadonlySet<string>): void {
   try {
     // In one order for all commands, so that one of two wins.
     for (const path of [...paths].toSorted()) {
-      renameNew(path + draftSuffix, path);
+      renameNew(draftOf(path), path);
       named.push(path);
     }
   } catch (error) {
@@ -152,7 +152,7 @@ function removeAbandonedDrafts(folder: string): void {
 function describeDrafts(folder: string, names: readonly string[]): readonly KeyFile[] {
   return names.map((name) => {
     const file = pathOf(folder, name);
-    const draft = describe(file + draftSuffix);
+    const draft = describe(draftOf(file));
     if (draft.name === name) return { ...draft, file };
     throw sharedFile(name, draft.name);
   });
