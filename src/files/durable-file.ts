@@ -17,7 +17,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { notDone, type QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 
 /** Drawn at its first use, because most commands write no file. Not the process id, which repeats in containers that share a folder. */
 let draftSuffix: string | undefined;
@@ -64,6 +64,17 @@ export function createFileDurably(path: string, text: string, mode: number): voi
     removeDraft(draft);
   }
   syncFolder(dirname(path));
+}
+
+/** Like {@link createFileDurably}, but returns false if the file exists. */
+export function createFileIfAbsent(path: string, text: string, mode: number): boolean {
+  try {
+    createFileDurably(path, text, mode);
+    return true;
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === "DATA_EXISTS") return false;
+    throw error;
+  }
 }
 
 /** Never throws, because that would hide the error that left the draft behind. */

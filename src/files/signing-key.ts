@@ -2,9 +2,8 @@
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { badOption } from "../core/arguments.ts";
-import { QuorateError } from "../core/errors.ts";
 import { signerOf, type Signer } from "../platform/cryptography.ts";
-import { createFileDurably } from "./durable-file.ts";
+import { createFileIfAbsent } from "./durable-file.ts";
 
 /** Throws `BAD_OPTION`. */
 export function readSigningKey(path: string): Signer {
@@ -26,9 +25,5 @@ export function readSigningKey(path: string): Signer {
 /** Keeps a file that exists, also if another process has just created it. */
 export function createSigningKey(path: string): void {
   const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-  try {
-    createFileDurably(path, pem.toString(), 0o600);
-  } catch (error) {
-    if (!(error instanceof QuorateError && error.code === "DATA_EXISTS")) throw error;
-  }
+  createFileIfAbsent(path, pem.toString(), 0o600);
 }

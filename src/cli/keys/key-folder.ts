@@ -4,10 +4,9 @@ import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
 import { dirname, join } from "node:path";
 
-import { QuorateError } from "../../core/errors.ts";
 import { isPresent } from "../../files/access.ts";
 import {
-  createFileDurably,
+  createFileIfAbsent,
   draftOf,
   isAbandoned,
   makeFolderDurably,
@@ -229,13 +228,7 @@ async function createMissingAuthority(folder: string): Promise<boolean> {
   // Keys must not be committed to a repository. We leave a folder with other files alone.
   if (readdirSync(folder).every((name) => name.startsWith(".gitignore.part-")))
     replaceFileDurably(join(folder, ".gitignore"), "*\n", 0o644);
-  try {
-    createFileDurably(path, authority.pem, 0o600);
-    return true;
-  } catch (error) {
-    if (error instanceof QuorateError && error.code === "DATA_EXISTS") return false;
-    throw error;
-  }
+  return createFileIfAbsent(path, authority.pem, 0o600);
 }
 
 /** Keeps a forgotten `--client` from turning a client's keys into an agent's, and `alice` from replacing `Alice`. */
