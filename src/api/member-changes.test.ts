@@ -38,6 +38,8 @@ describe("changeMembers", () => {
       { addresses: { d: `${"a".repeat(300)}:7400` } },
       ["BAD_OPTION", "The address of d is longer than 300 bytes."],
     ],
+    [{ d: "voter" }, { ifMembers: "d" }, ["BAD_OPTION", 'ifMembers is "d".']],
+    [{ d: "voter" }, { ifMembers: [7] }, ["BAD_NAME", expect.stringContaining("7")]],
     [{ d: "voter" }, { adresses: {} }, ["BAD_OPTION", expect.stringContaining("adresses")]],
   ])("refuses %j with %j", (members, options, expected) => {
     expect(thrown(() => checkMemberChange(members, options as object))).toEqual(expected);
@@ -59,6 +61,17 @@ describe("changeMembers", () => {
       code: "BAD_OPTION",
       outcome: "notDone",
     });
+  });
+
+  test("with ifMembers, does not promote a learner that was removed", async () => {
+    await using group = createConsensus("raft", "a", ["b", "c"], { network: new MemoryNetwork() });
+    await group.changeMembers({ c: "learner" }, { ifMembers: ["c"] });
+    await group.changeMembers({ c: "removed" }, { ifMembers: ["c"] });
+    await expect(group.changeMembers({ c: "voter" }, { ifMembers: ["c"] })).rejects.toMatchObject({
+      code: "REJECTED",
+      outcome: "notDone",
+    });
+    expect(group.status()).toMatchObject({ members: ["a", "b"], learners: [] });
   });
 
   test.each(["leader", "follower"])("a %s that removes itself learns that this is decided", async (role) => {

@@ -43,6 +43,8 @@ interface MembersRequest {
   readonly addresses: Readonly<Record<string, string>>;
   /** New agents on this machine, which are created and started first. */
   readonly here?: readonly string[];
+  /** The member that is replaced. Only one change may replace it. */
+  readonly replaced?: string;
   /** The message once it is done. */
   readonly done: string;
   /** What to do next. */
@@ -145,6 +147,7 @@ function replaceCommand(context: CommandContext): Command {
     return {
       members: { [leaver]: "removed", [id]: "voter" },
       addresses: { [id]: address },
+      replaced: leaver,
       done: `${id} has replaced ${leaver}`,
     };
   });
@@ -187,7 +190,8 @@ function changing<Given extends readonly unknown[]>(
   // Catching up takes longer than a usual call.
   return context.act(withConnection(command, "60s"), async (...given: Given) => {
     const options = given.at(-1) as MembersOptions;
-    const { here = [], ...change } = read(...given);
+    const change = read(...given);
+    const { here = [] } = change;
     await using group = await openLog(options, context);
     const status = await statusOf(group);
     refuseWithPbft("join", status.mechanism);
@@ -228,9 +232,10 @@ function changing<Given extends readonly unknown[]>(
       agentPlaces(options),
       (line) => context.remark(line),
     );
+    const ifMembers = mustStay(status, change);
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
-      await group.log.changeMembers(change.members, { ...group.call, signal, addresses });
+      await group.log.changeMembers(change.members, { ...group.call, signal, addresses, ifMembers });
     }).catch((error: unknown) => {
       if (!(signal.reason instanceof CommandFailure)) throw error;
       // The newcomer knows the cause, and the call knows whether the change has begun.
@@ -239,6 +244,16 @@ function changing<Given extends readonly unknown[]>(
     });
     show(options.group, await statusOf(group), context, { ...change, leftOut });
   });
+}
+
+/** The leader checks these members again, because another command may remove them after we have looked. */
+function mustStay({ members: voters, next = voters }: Status, change: MembersRequest): string[] {
+  const { members, addresses, here = [], replaced } = change;
+  if (replaced !== undefined) return [replaced];
+  const isAdded = (id: string): boolean => Object.hasOwn(addresses, id) || here.includes(id);
+  // `promote` may take back a removal that still waits.
+  const isLeaving = (id: string): boolean => voters.includes(id) && !next.includes(id);
+  return Object.keys(members).filter((id) => members[id] !== "removed" && !isAdded(id) && !isLeaving(id));
 }
 
 /**

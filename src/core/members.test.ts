@@ -99,6 +99,29 @@ function quorumsMeet(before: Members, after: Members): boolean {
   return true;
 }
 
+describe("a change with a condition", () => {
+  const outcome = (from: string, asked: string, ifMembers: string): string => {
+    const result = planMembers(read(from), { ...change(asked), ifMembers: ids(ifMembers) });
+    return result.kind === "fault" ? result.fault : show(result.members);
+  };
+
+  test("R109: neither promotes a removed learner, nor replaces a member twice", () => {
+    expect(outcome("a b c | learners d", "+d", "d")).toBe("a b c | learners d | next a b c d");
+    expect(outcome("a b c", "+d", "d")).toBe("notMember");
+    expect(outcome("a b d", "-c +e", "c")).toBe("notMember");
+    expect(outcome("a b c | learners d | next a b d", "-c +e", "c")).toBe("notMember");
+  });
+
+  test("R109: can be repeated while it is planned, and once it is done", () => {
+    for (const from of ["a b c | learners d | next a b d", "a b d"])
+      expect(outcome(from, "-c +d", "c")).toBe(from);
+  });
+
+  test("does not ask an agent of the condition for its key", () => {
+    expect(newcomersOf(read("a"), { ...change("+b +c"), ifMembers: ids("b") })).toEqual(["c"]);
+  });
+});
+
 describe("a change of members", () => {
   const table: readonly (readonly [name: string, from: string, asked: string, ...to: string[]])[] = [
     [

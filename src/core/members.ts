@@ -45,6 +45,8 @@ export interface MemberChange {
   readonly addresses?: ReadonlyMap<AgentId, Address>;
   /** Public keys of new members. Existing members keep theirs. */
   readonly keys?: ReadonlyMap<AgentId, Uint8Array>;
+  /** The change is refused if one of these agents is not a member, or is planned to leave (R109). */
+  readonly ifMembers?: readonly AgentId[] | undefined;
 }
 
 /** Why a change is invalid. `joint`: the change before must finish first. */
@@ -56,7 +58,9 @@ export type MemberFault =
   /** The members of this mechanism's groups never change. */
   | "fixed"
   /** A member listens on another machine, but the members have no keys. */
-  | "beyondReach";
+  | "beyondReach"
+  /** An agent in `ifMembers` has left, or is leaving. */
+  | "notMember";
 
 export type MembersResult =
   | { readonly kind: "members"; readonly members: Members }
@@ -100,11 +104,25 @@ export function allMembers({ voters, outgoing, learners }: Members): Set<AgentId
   return new Set([...voters, ...outgoing, ...learners]);
 }
 
-/** Members that the change adds. */
-export function newcomersOf(members: Members, { steps }: MemberChange): AgentId[] {
-  const known = allMembers(members);
+/** Members that the change adds. It never adds an agent in `ifMembers`. */
+export function newcomersOf(members: Members, { steps, ifMembers = noAgents }: MemberChange): AgentId[] {
+  const known = new Set([...allMembers(members), ...ifMembers]);
   const wanted = new Map(steps.map(({ id, kind }) => [id, kind]));
   return [...wanted].filter(([id, kind]) => kind !== "removed" && !known.has(id)).map(([id]) => id);
+}
+
+/** The role that an agent has once the planned change is done. */
+function plannedRole({ voters, learners, next }: Members, id: AgentId): MemberStep["kind"] {
+  if ((next.length > 0 ? next : voters).includes(id)) return "voter";
+  return learners.includes(id) ? "learner" : "removed";
+}
+
+/** A change that is already planned or done passes, so that its caller can repeat it after a lost answer. */
+function meetsCondition(members: Members, { steps, ifMembers = noAgents }: MemberChange): boolean {
+  return (
+    ifMembers.every((id) => plannedRole(members, id) !== "removed") ||
+    steps.every(({ id, kind }) => plannedRole(members, id) === kind)
+  );
 }
 
 /**
@@ -113,6 +131,7 @@ export function newcomersOf(members: Members, { steps }: MemberChange): AgentId[
  */
 export function planMembers(members: Members, change: MemberChange): MembersResult {
   if (isJoint(members)) return { kind: "fault", fault: "joint" };
+  if (!meetsCondition(members, change)) return { kind: "fault", fault: "notMember" };
   const target = new Set(members.next.length > 0 ? members.next : members.voters);
   const learners = new Set(members.learners);
   for (const { kind, id } of change.steps) {

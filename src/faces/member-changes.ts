@@ -1,5 +1,5 @@
 /** Changes of a group's members: checks the request, and repeats it until the change is decided. */
-import { badOption, readEntries, shown } from "../core/arguments.ts";
+import { badOption, isList, readEntries, shown } from "../core/arguments.ts";
 import type { Refusal } from "../core/boundary.ts";
 import { QuorateError } from "../core/errors.ts";
 import { agentId, type Address, type AgentId } from "../core/ids.ts";
@@ -9,7 +9,15 @@ import { dialAddress, formatAddress } from "../platform/address.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { MemberOrder } from "../client/member-order.ts";
 import { tooOldError, unansweredError } from "./call.ts";
-import { checker, checkSignal, checkTimeoutMs, type Call, type CheckedWait, type Checks } from "./options.ts";
+import {
+  checker,
+  checkSignal,
+  checkTimeoutMs,
+  optional,
+  type Call,
+  type CheckedWait,
+  type Checks,
+} from "./options.ts";
 import type { Attempt } from "./session/attempts.ts";
 import type { GroupClient } from "./group-client.ts";
 
@@ -23,6 +31,11 @@ export type MemberRoles = Readonly<Record<string, MemberRole>>;
 export interface MemberOptions extends Pick<Call, "signal" | "timeoutMs"> {
   /** Addresses of new members as `host:port`, by agent id. */
   readonly addresses?: Readonly<Record<string, string>> | undefined;
+  /**
+   * Make the change only if these agents are members and are not leaving; otherwise reject with `REJECTED`. A change that is
+   * already planned or done succeeds. Agents that speak wire version 2 ignore this.
+   */
+  readonly ifMembers?: readonly string[] | undefined;
 }
 
 export interface CheckedChange {
@@ -36,22 +49,28 @@ const addressesLike = '{ addresses: { d: "127.0.0.1:7404" } }';
 
 const checkOptions = checker("changeMembers", addressesLike, {
   addresses: checkAddresses,
+  ifMembers: optional(checkIfMembers),
   signal: checkSignal,
   timeoutMs: checkTimeoutMs,
 } satisfies Checks<MemberOptions>);
 
 /** Throws `BAD_NAME` and `BAD_OPTION`. */
 export function checkMemberChange(wanted: unknown, options: MemberOptions | undefined): CheckedChange {
-  const { addresses, ...wait } = checkOptions(options);
+  const { addresses, ifMembers, ...wait } = checkOptions(options);
   const steps = readEntries("The members", wanted, '{ d: "voter", a: "removed" }').map(
     ([id, role]): MemberStep => ({ id: agentId(id), kind: checkRole(id, role) }),
   );
   if (steps.length === 0)
     throw badOption("No member is named.", 'Give the new role of each agent, like { d: "voter" }.');
-  if (steps.length > limits.votersMax + limits.learnersMax) {
-    throw badOption(`These are ${steps.length} members.`, "Name no more than a group may have.");
-  }
-  return { change: { steps, addresses }, wait };
+  const named = Math.max(steps.length, ifMembers?.length ?? 0);
+  if (named > limits.votersMax + limits.learnersMax)
+    throw badOption(`These are ${named} members.`, "Name no more than a group may have.");
+  return { change: { steps, addresses, ifMembers }, wait };
+}
+
+function checkIfMembers(ids: unknown): readonly AgentId[] {
+  if (isList(ids)) return Array.from(ids, (id) => agentId(id as string));
+  throw badOption(`ifMembers is ${shown(ids)}.`, 'Give a list of agents, like ["a"].');
 }
 
 function checkAddresses(addresses: unknown): ReadonlyMap<AgentId, Address> {
@@ -90,33 +109,42 @@ export function changeMembers(
       else if (step.kind === "denied") attempt.fail(step.error);
       else if (step.kind === "takenBack") attempt.fail(takenBackError());
       else if (step.kind === "tooOld") attempt.fail(tooOldError("leader", "to change members"));
-      else if (step.refusal?.kind === "badChange") attempt.fail(faultError(step.refusal.fault));
+      else if (step.refusal?.kind === "badChange") attempt.fail(faultError(step.refusal.fault, order));
       else attempt.again(step.refusal);
     });
   };
   return questions.attempt(start, wait);
 }
 
-const faults: Readonly<Record<MemberFault, readonly [message: string, hint: string]>> = {
-  joint: ["Another change of members is under way.", "Wait until it is done."],
-  noVoters: ["The group would have no voter left.", "Leave at least one, or close the group everywhere."],
-  tooManyVoters: [
-    `A group has at most ${limits.votersMax} voters.`,
-    "Make the others learners: they replicate the log and don't slow decisions down.",
-  ],
-  tooManyLearners: [`A group has at most ${limits.learnersMax} learners.`, "Let the others be clients."],
-  fixed: [
-    "The members of a pbft group can't be changed.",
-    "Create another group with the members that you want.",
-  ],
-  beyondReach: [
-    "One of these agents is on another machine, and they have no keys.",
-    "Agents on different machines need keys: see `quorate keys`.",
-  ],
-};
+const faults: Readonly<Record<Exclude<MemberFault, "notMember">, readonly [message: string, hint: string]>> =
+  {
+    joint: ["Another change of members is under way.", "Wait until it is done."],
+    noVoters: ["The group would have no voter left.", "Leave at least one, or close the group everywhere."],
+    tooManyVoters: [
+      `A group has at most ${limits.votersMax} voters.`,
+      "Make the others learners: they replicate the log and don't slow decisions down.",
+    ],
+    tooManyLearners: [`A group has at most ${limits.learnersMax} learners.`, "Let the others be clients."],
+    fixed: [
+      "The members of a pbft group can't be changed.",
+      "Create another group with the members that you want.",
+    ],
+    beyondReach: [
+      "One of these agents is on another machine, and they have no keys.",
+      "Agents on different machines need keys: see `quorate keys`.",
+    ],
+  };
 
-function faultError(fault: MemberFault): QuorateError {
-  return badOption(...faults[fault]);
+function faultError(fault: MemberFault, { mayHaveBegun }: MemberOrder): QuorateError {
+  if (fault !== "notMember") return badOption(...faults[fault]);
+  return new QuorateError(
+    "REJECTED",
+    "An agent that this change needs as a member has left, or is leaving.",
+    {
+      outcome: mayHaveBegun ? "unknown" : "notDone",
+      hint: "Another change of members came first. See `quorate members` before you ask again.",
+    },
+  );
 }
 
 function takenBackError(): QuorateError {

@@ -32,12 +32,18 @@ export const memberRoutes: readonly Route[] = [
       addresses: v.optional(
         v.pipe(v.record(v.string(), v.string()), v.description("Where new members listen, as host:port.")),
       ),
+      ifMembers: v.optional(
+        v.pipe(
+          v.array(v.string()),
+          v.description("Refuse the change if one of these has left, or is leaving."),
+        ),
+      ),
     }),
     answer: v.object({ members: roles }),
     run: async (request) => {
       const { timeoutMs, signal, body, group } = request;
-      const { members, addresses } = body;
-      await group().log.changeMembers(members, { addresses, timeoutMs, signal });
+      const { members, ...options } = body;
+      await group().log.changeMembers(members, { ...options, timeoutMs, signal });
       return { members };
     },
   }),

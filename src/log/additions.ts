@@ -14,6 +14,7 @@ export const addedIn = {
   "refusal.badChange": 2,
   "refusal.notReady": 2,
   "refusal.busy.election": 2,
+  "order.ifMembers": 3,
   "entry.members": 2,
   "entry.rules": 3,
   campaignNow: 2,

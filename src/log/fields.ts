@@ -164,6 +164,7 @@ const memberFaults = [
   "tooManyLearners",
   "fixed",
   "beyondReach",
+  "notMember",
 ] as const;
 
 const nothing: Layout<object> = struct({});

@@ -10,7 +10,7 @@ import { logIndex, term, type AgentId } from "../core/ids.ts";
 import { wireVersionMax } from "../core/wire-version.ts";
 import { writeRefusal } from "../log/fields.ts";
 import { decode, decodeParts, encode } from "../log/layout.ts";
-import { decodeQuestion, requests, type Answers, type RequestKind } from "./requests.ts";
+import { decodeQuestion, requests, requestsIn, type Answers, type RequestKind } from "./requests.ts";
 import * as wire from "./client-wire.ts";
 import { decodeFrame, frameLength, FrameWriter, type Frame } from "./frame.ts";
 import type { ProposeOptions } from "./gateway.ts";
@@ -75,10 +75,20 @@ const refusals: readonly Refusal[] = [
   { kind: "busy", because: "transfer" },
   { kind: "busy", because: "election" },
   { kind: "badChange", fault: "noVoters" },
+  { kind: "badChange", fault: "notMember" },
   { kind: "notReady", agents: ["agent_2" as AgentId] },
   { kind: "diskFull" },
   { kind: "closed" },
 ];
+
+test("the condition of a change of members goes only to an agent that knows it", () => {
+  const change = { steps: [], addresses: new Map() };
+  const order = { kind: "members", change: { ...change, ifMembers: ["a" as AgentId] } } as const;
+  const arrives = (version: 2 | 3): unknown =>
+    decode(requests.order.question, encode(requestsIn[version].order.question, order));
+  expect(arrives(3)).toEqual(order);
+  expect(arrives(2)).toEqual({ kind: "members", change });
+});
 
 describe("answers to clients", () => {
   test.each(refusals)("a refusal %j comes back as it was, in every answer that may hold one", (refusal) => {

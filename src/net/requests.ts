@@ -14,6 +14,7 @@ import { wireVersionMax, type WireVersion } from "../core/wire-version.ts";
 import type { Order, OrderResult } from "../driver/orders.ts";
 import { offerLayout, type OfferedSnapshot } from "../driver/transfer-messages.ts";
 import type { SnapshotPiece } from "../journal/snapshot-reader.ts";
+import { has } from "../log/additions.ts";
 import { address, agent, byAgent, readRefusal, writeRefusal } from "../log/fields.ts";
 import {
   boolean,
@@ -178,26 +179,30 @@ const successor: Layout<AgentId | undefined> = {
   },
 };
 
-const order: Layout<Order> = union("an order", {
-  members: [
-    1,
-    struct({
-      change: struct<MemberChange>({
-        steps: list(
-          struct<MemberStep>({ kind: oneOf("a step", ["voter", "learner", "removed"]), id: agent }),
-          0xff,
-          uint8,
-        ),
-        addresses: {
-          write: (value = new Map(), head, pieces) => addresses.write(value, head, pieces),
-          read: (head, pieces) => addresses.read(head, pieces),
-        },
-        keys: constant(undefined),
-      }),
-    }),
-  ],
-  transfer: [2, struct({ to: successor })],
-});
+const steps = list(
+  struct<MemberStep>({ kind: oneOf("a step", ["voter", "learner", "removed"]), id: agent }),
+  0xff,
+  uint8,
+);
+const agentList = list(agent, 0xff, uint8);
+
+function orderFor(version: WireVersion): Layout<Order> {
+  const change = struct<MemberChange>({
+    steps,
+    addresses: {
+      write: (value = new Map(), head, pieces) => addresses.write(value, head, pieces),
+      read: (head, pieces) => addresses.read(head, pieces),
+    },
+    keys: constant(undefined),
+    ifMembers: {
+      write(ids, head, pieces) {
+        if (ids !== undefined && has(version, "order.ifMembers")) agentList.write(ids, head, pieces);
+      },
+      read: (head, pieces) => (head.remaining > 0 ? agentList.read(head, pieces) : undefined),
+    },
+  });
+  return union("an order", { members: [1, struct({ change })], transfer: [2, struct({ to: successor })] });
+}
 
 function acceptedOr(refusal: Layout<Refusal>): Layout<OrderResult> {
   return {
@@ -276,7 +281,7 @@ function requestsFor(version: WireVersion): Requests {
       needs: "admin",
       repeats: false,
       mayWait: false,
-      question: order,
+      question: orderFor(version),
       answer: acceptedOr(refusal),
     },
     status: {
@@ -327,7 +332,7 @@ function requestsFor(version: WireVersion): Requests {
   };
 }
 
-/** By version of the wire: some refusals came later than others. */
+/** By version of the wire: some fields and refusals came later than others. */
 export const requestsIn: Readonly<Record<WireVersion, Requests>> = {
   1: requestsFor(1),
   2: requestsFor(2),

@@ -71,6 +71,9 @@ describe("quorate members", { timeout: 120_000 }, () => {
     replacing.child.kill("SIGKILL");
     await replacing.exited;
     expect((await place.run(["members", "remove", "d"])).stderr).toContain("members replace d agent_1=");
+    const other = await joins(place, "e", agents[0]!.address);
+    const second = await place.run(["members", "replace", "agent_1", `e=${other.address}`]);
+    expect(second.stderr).toContain("has left, or is leaving");
     await place.json(["members", "replace", "d", `agent_1=${agents[0]!.address}`]);
     expect(voters(await list(place))).toHaveLength(3);
 

@@ -13,6 +13,16 @@ export const memberBugs = [
     title: "pitfall 9: a leader changes no members before its first entry is committed",
   },
   {
+    pitfall: 14,
+    bug: "a member that is being replaced can be replaced again",
+    unseen: "no simulated change of members has a condition",
+    file: "src/core/members.ts",
+    text: `ifMembers.every((id) => plannedRole(members, id) !== "removed")`,
+    becomes: "ifMembers.every((id) => allMembers(members).has(id))",
+    test: "src/core/members.test.ts",
+    title: "R109: neither promotes a removed learner, nor replaces a member twice",
+  },
+  {
     pitfall: 13,
     bug: "a learner does not answer candidates",
     file: "src/log/election.ts",
