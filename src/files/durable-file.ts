@@ -24,8 +24,18 @@ let draftSuffix: string | undefined;
 
 /** This process's temporary name for a file. */
 export function draftOf(path: string): string {
-  draftSuffix ??= `.part-${randomBytes(4).toString("hex")}`;
+  draftSuffix ??= newDraftSuffix();
   return path + draftSuffix;
+}
+
+/** For a file that one process may write twice at once. */
+export function newDraftSuffix(): string {
+  return `.part-${randomBytes(4).toString("hex")}`;
+}
+
+/** The name that a draft of any process will get. Undefined for other files. */
+export function finalNameOf(draft: string): string | undefined {
+  return /^(.*)\.part-[0-9a-f]{8}$/s.exec(draft)?.[1];
 }
 
 /**

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 
 import type { BackupReport } from "../../files/backup/backup-file.ts";
-import { isAbandoned, makeFolderDurably } from "../../files/durable-file.ts";
+import { finalNameOf, isAbandoned, makeFolderDurably } from "../../files/durable-file.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, showFailure, usageFailure } from "../failure.ts";
 import { age } from "../../platform/numbers.ts";
@@ -92,7 +92,7 @@ class Series {
 
   /** 0 if there is none. */
   newestMs(): number {
-    const [newest] = this.#files("");
+    const [newest] = this.#backups();
     return newest === undefined ? 0 : this.#timeOf(newest);
   }
 
@@ -101,30 +101,38 @@ class Series {
    * newer backup, because two commands at once would remove each other's and leave none.
    */
   prune(taken: string, keep: number = Infinity): void {
-    const old = this.#files("")
+    const old = this.#backups()
       .filter((file) => file !== taken)
       .slice(keep - 1)
       .filter((file) => file < taken);
-    const partialFiles = this.#files("\\.part-[0-9a-f]{8}").filter((file) =>
-      isAbandoned(join(this.#folder, file)),
+    const drafts = readdirSync(this.#folder).filter(
+      (file) => this.#isBackup(finalNameOf(file) ?? "") && isAbandoned(join(this.#folder, file)),
     );
-    for (const file of [...old, ...partialFiles]) rmSync(join(this.#folder, file), { force: true });
+    for (const file of [...old, ...drafts]) rmSync(join(this.#folder, file), { force: true });
   }
 
-  /** The newest first. Ignores files dated in the future: after the clock was set back, they would hold up or push out new ones. */
-  #files(ending: string): string[] {
-    const rest = new RegExp(`^-\\d{4}-\\d\\d-\\d\\dT\\d\\d-\\d\\d-\\d\\d\\.\\d{3}Z\\.snapshot${ending}$`);
+  /** The newest first. */
+  #backups(): string[] {
     return readdirSync(this.#folder)
-      .filter((file) => file.startsWith(this.#name) && rest.test(file.slice(this.#name.length)))
-      .filter((file) => this.#timeOf(file) <= Date.now())
+      .filter((file) => this.#isBackup(file))
       .toSorted()
       .toReversed();
+  }
+
+  /** False for files dated in the future: after the clock was set back, they would hold up or push out new ones. */
+  #isBackup(file: string): boolean {
+    const rest = /^-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.snapshot$/;
+    return (
+      file.startsWith(this.#name) &&
+      rest.test(file.slice(this.#name.length)) &&
+      this.#timeOf(file) <= Date.now()
+    );
   }
 
   /** The time in `NAME-2026-12-23T05-29-02.123Z.snapshot`. */
   #timeOf(file: string): number {
     const text = file.slice(this.#name.length + 1);
-    return Date.parse(text.replace(/T(\d\d)-(\d\d)-(.*)\.snapshot.*$/, "T$1:$2:$3"));
+    return Date.parse(text.replace(/T(\d\d)-(\d\d)-(.*)\.snapshot$/, "T$1:$2:$3"));
   }
 }
 

@@ -8,6 +8,7 @@ import { isPresent } from "../../files/access.ts";
 import {
   createFileIfAbsent,
   draftOf,
+  finalNameOf,
   isAbandoned,
   makeFolderDurably,
   refuseExisting,
@@ -143,7 +144,7 @@ function nameAllOrNone(folder: string, paths: ReadonlySet<string>): void {
 
 /** The drafts of a killed command hold valid keys. */
 function removeAbandonedDrafts(folder: string): void {
-  const drafts = readdirSync(folder).filter((name) => /\.pem\.part-[0-9a-f]{8}$/.test(name));
+  const drafts = readdirSync(folder).filter((name) => finalNameOf(name)?.endsWith(".pem") === true);
   for (const draft of drafts.map((name) => join(folder, name))) if (isAbandoned(draft)) removeDraft(draft);
 }
 
@@ -226,7 +227,7 @@ async function createMissingAuthority(folder: string): Promise<boolean> {
   const authority = await Authority.make();
   makeFolderDurably(folder, 0o700);
   // Keys must not be committed to a repository. We leave a folder with other files alone.
-  if (readdirSync(folder).every((name) => name.startsWith(".gitignore.part-")))
+  if (readdirSync(folder).every((name) => finalNameOf(name) === ".gitignore"))
     replaceFileDurably(join(folder, ".gitignore"), "*\n", 0o644);
   return createFileIfAbsent(path, authority.pem, 0o600);
 }

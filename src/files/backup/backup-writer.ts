@@ -2,7 +2,6 @@
  * Writes a backup: a snapshot of one group, in the same file format that agents use (`journal/SPEC.md`). The file has a
  * temporary name until it is complete and durable.
  */
-import { randomBytes } from "node:crypto";
 import { closeSync, fdatasyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { notDone, type QuorateError } from "../../core/errors.ts";
@@ -17,7 +16,7 @@ import {
 import type { SnapshotPiece } from "../../journal/snapshot-reader.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { unusable } from "../access.ts";
-import { fileBehind, renameNew, syncFolder } from "../durable-file.ts";
+import { fileBehind, newDraftSuffix, renameNew, syncFolder } from "../durable-file.ts";
 
 /** Writes a backup piece by piece. After any error, `discard` removes all traces. */
 export class BackupWriter {
@@ -35,7 +34,7 @@ export class BackupWriter {
   constructor(path: string, snapshot: FiledSnapshot) {
     if (!isAcceptable(snapshot)) throw damagedOnTheWay("Its description");
     this.#path = this.#attempt(() => fileBehind(path), path);
-    this.temporary = `${this.#path}.part-${randomBytes(4).toString("hex")}`;
+    this.temporary = this.#path + newDraftSuffix();
     this.#snapshot = snapshot;
     this.#format = new PieceFormat(snapshot, checksum);
     this.#file = this.#attempt(() => openSync(this.temporary, "wx", 0o600));
