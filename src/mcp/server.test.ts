@@ -63,6 +63,48 @@ test("take_area reports the areas that it took, even if the group fails right af
   expect(await take.run({ areas: ["db:users"], intent: "Drop" }, context)).toContain("had some of this");
 });
 
+test.each([
+  [[true], 1],
+  [[true, true], 1],
+  [[true, false], 0],
+  [[false, true], 0],
+])(
+  "take_area calls that are cancelled after the grant (%j) release it %i times",
+  async (cancels, releases) => {
+    const lease = { areas: ["db:"], release: vi.fn<() => Promise<void>>().mockResolvedValue() };
+    const calls = cancels.map(() => new AbortController());
+    const held = new Map<string, unknown>();
+    const list = async (): Promise<unknown> => {
+      await new Promise((resolve) => setImmediate(resolve));
+      for (const [at, call] of calls.entries()) if (held.size > 0 && cancels[at] === true) call.abort();
+      return [];
+    };
+    const granted = new Promise((resolve) => setTimeout(resolve, 0)).then(list).then(() => lease);
+    const session = { state: { areas: { list } }, areas: held, areaLine: { wait: async () => granted } };
+    const tree = { cleanAmong: async () => new Set() };
+    const take = workTools.find(({ name }) => name === "take_area")!;
+    const input = { areas: ["db:"], intent: "Migrate", wait: true };
+    await Promise.all(
+      calls.map(async ({ signal }) =>
+        take.run(input, { session, tree, cancelled: signal } as unknown as ToolContext),
+      ),
+    );
+    expect([lease.release.mock.calls.length, held.size]).toEqual([releases, 1 - releases]);
+  },
+);
+
+test.each([
+  [true, "No.", "Task 7 is done."],
+  [false, undefined, "Task 7 is not done: another call"],
+])(
+  "task_done reports the outcome (%s) of another call that is ending the task",
+  async (isDone, failed, words) => {
+    const task = { isEnding: true, acknowledge: async () => isDone, giveBack: async () => {} };
+    const session = { tasks: new Map([[7, { task }]]), lostTasks: new Map() };
+    expect(await run("task_done", { id: 7, failed }, session)).toContain(words);
+  },
+);
+
 async function run(name: string, input: Record<string, unknown>, session: object): Promise<string> {
   const context = { session, cancelled: new AbortController().signal } as unknown as ToolContext;
   return [...workTools, ...gateTools, ...voteTools].find((tool) => tool.name === name)!.run(input, context);

@@ -33,6 +33,15 @@ const areas = v.pipe(
 );
 const queue = v.optional(text("The list of tasks"), "tasks");
 
+/** Calls that wait together get the same lease. We release it only if all of them are cancelled. */
+const callsByLease = new WeakMap<AreaLease, number>();
+
+function countCalls(lease: AreaLease, change: 1 | -1): number {
+  const calls = (callsByLease.get(lease) ?? 0) + change;
+  callsByLease.set(lease, calls);
+  return calls;
+}
+
 function firstOf(lines: readonly string[]): readonly string[] {
   if (lines.length <= linesMax) return lines;
   return [...lines.slice(0, linesMax), `And ${lines.length - linesMax} more: ask who for one area.`];
@@ -111,18 +120,21 @@ export const workTools: readonly Tool[] = [
           ? await session.areaLine.wait(key, acquire, context)
           : tried.kind === "held" && tried.lease;
       if (lease) {
-        if (context.cancelled.aborted) return lease.release().then(() => wasCancelled);
         const had = [...session.areas.values()].flatMap((own) => own.areas);
         const repeated = session.areas.get(key) ?? lease;
         session.areas.set(key, lease);
+        countCalls(lease, 1);
         // The areas are taken, so the call must not fail with "Nothing was done".
         const holders = await face.list().catch(() => []);
+        if (context.cancelled.aborted && repeated === lease && countCalls(lease, -1) === 0) {
+          if (session.areas.get(key) === lease) session.areas.delete(key);
+          return lease.release().then(() => wasCancelled);
+        }
         const rivals = inOtherWorktrees(holders, session.name, wanted);
         // Between worktrees the older token wins, so a repeat must not give it up.
         const isOldHeld = repeated.remainingMs > 0 && holders.some(({ token }) => token === repeated.token);
         const keepsOld = rivals.length > 0 && isOldHeld && session.areas.get(key) === lease;
         if (keepsOld) session.areas.set(key, repeated);
-        // Calls that wait together get the same lease.
         if (repeated !== lease) await (keepsOld ? lease : repeated).release();
         return [
           `You have ${wanted.join(", ")}. Call leave_area when you are done there.`,
@@ -200,18 +212,20 @@ export const workTools: readonly Tool[] = [
           `Task ${id} is not yours.`,
           `Yours: ${[...session.tasks.keys()].join(", ") || "none; call next_task"}.`,
         );
+      // If another call is ending the task, `acknowledge` only waits for its outcome.
+      const { isEnding } = task as HeldTask<Json>;
       const isDone =
-        failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
+        failed === undefined || isEnding ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
       const wasLost = session.lostTasks.delete(id);
       await area?.release();
-      if (failed !== undefined && wasLost)
-        return `Task ${id} had expired, so another agent may have taken it.`;
-      if (failed !== undefined)
-        return `Task ${id} is given back. It gets another attempt if it has one left.`;
-      return isDone === true
-        ? `Task ${id} is done.`
-        : `Too late: task ${id} had expired, so another agent may take it. Tell the user what you did.`;
+      if (isDone === true) return `Task ${id} is done.`;
+      if (isEnding) return `Task ${id} is not done: another call has given it back, or it had expired.`;
+      if (failed === undefined)
+        return `Too late: task ${id} had expired, so another agent may take it. Tell the user what you did.`;
+      return wasLost
+        ? `Task ${id} had expired, so another agent may have taken it.`
+        : `Task ${id} is given back. It gets another attempt if it has one left.`;
     },
   }),
   tool({
