@@ -175,6 +175,18 @@ test("a worker whose wait is over leaves the line, so that the next task wakes a
   expect(await agent.ask("GET", "/v1/queues")).toMatchObject({ queues: [{ name: "other" }] });
 });
 
+test("a repeated take whose task has expired does not say that the queue is empty", async () => {
+  const agent = await runningAgent();
+  const { id } = await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1 });
+  const take = async () =>
+    agent.ask("POST", "/v1/queues/mail/take?ttl=1s", undefined, { "idempotency-key": "k" });
+  await take();
+  await expect
+    .poll(async () => agent.ask("GET", `/v1/queues/mail/tasks/${id as number}`), { timeout: 5000 })
+    .toMatchObject({ state: "ready" });
+  expect(await take()).toMatchObject({ task: { id, attempt: 2 } });
+});
+
 test("a task whose worker has gone silent is not shown as claimed", async () => {
   const agent = await runningAgent();
   const { id } = (await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1 })) as unknown as {

@@ -98,7 +98,7 @@ function claimInRounds(
   const { requestId: key, ...wait } = checkedCall(request);
   if (key === "") return async () => claimOrDecline(queues, argument, checkedCall(request));
   let round = 0;
-  return async () => {
+  return async function nextRound(): Promise<IndexedAnswer<ClaimAnswer>> {
     const { appliedIndex } = hub;
     const requestId = round === 0 ? key : digestOf(`${round} ${key}`);
     round += 1;
@@ -114,7 +114,9 @@ function claimInRounds(
       .catch((error: unknown) => {
         throw asUnknownOutcome(error, "Repeat the request with the same Idempotency-Key to get its task.");
       });
-    return { answer: renewal.answer.kind === "held" ? answer : { kind: "empty", dueMs: 0 }, index };
+    if (renewal.answer.kind === "held") return { answer, index };
+    // The task of an earlier request is gone. Others may be ready, so we can't say that the queue is empty.
+    return index > appliedIndex ? { answer: { kind: "empty", dueMs: 0 }, index } : nextRound();
   };
 }
 
