@@ -38,7 +38,7 @@ export function tooLargeError(byteLength: number): QuorateError {
   });
 }
 
-const closedMessage = "The handle has been closed.";
+export const closedMessage = "The handle has been closed.";
 
 export function closedError(): QuorateError {
   return notDone("CLOSED", closedMessage, "Make a new handle with createConsensus, group or connect.");

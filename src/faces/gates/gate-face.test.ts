@@ -482,6 +482,19 @@ it("a watch ends if the cluster is replaced while its reader handles the request
   await expect(Promise.race([requests.next(), late])).rejects.toMatchObject({ code: "COMPACTED" });
 });
 
+it("a watch just ends if its handle is closed while its reader handles the requests that waited", async () => {
+  const { join, during } = world();
+  const { gates, client } = join("ann");
+  await during(
+    100,
+    gates.once("refund", 1, () => {}, { approvers: ["eve"], whenAsked: "return" }),
+  );
+  const requests = gates.watch()[Symbol.asyncIterator]();
+  await during(100, requests.next());
+  client.close();
+  expect(await requests.next()).toMatchObject({ done: true });
+});
+
 it("NothingDone frees the gate after an outage of any length", async () => {
   const { small, join, during } = world();
   const ann = join("ann");

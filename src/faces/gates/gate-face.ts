@@ -5,7 +5,7 @@ import { missingApprovers } from "../../state/approvals.ts";
 import { type GateNews, missingAt } from "../../state/gate-rows.ts";
 import type { CertificateRule, GateRule, StoredRule } from "../../state/gate-rules.ts";
 import type { ApproveAnswer, EnterAnswer, GateState, Json, Plain, ResolveAnswer } from "../../state/index.ts";
-import { isNoSuchCall, silenceMsMax, tooOldError, unlessEnded } from "../call.ts";
+import { closedMessage, isNoSuchCall, silenceMsMax, tooOldError, unlessEnded } from "../call.ts";
 import { Claim, claimChecks } from "../claim.ts";
 import {
   approvalOf,
@@ -413,6 +413,8 @@ async function* requests(
     for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? [])
       yield* requestOf(gate, 0);
   }
+  // `news` would reject as a loop that begins after the close, but the caller's loop began before it.
+  if (table.client.closedBecause?.message === closedMessage) return;
   for await (const { asks, index } of news)
     if (asks !== undefined) yield* requestOf(await unlessEnded(table.get(asks, read)), index);
 }
