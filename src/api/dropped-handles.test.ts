@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
+import { ClientPool } from "../client/client-pool.ts";
+import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { RemoteGateway } from "../client/remote-gateway.ts";
 import { standardState } from "../faces/state-kinds.ts";
 import type { QuorateError } from "../core/errors.ts";
@@ -48,6 +50,22 @@ test("handles share one gateway, and give it up once all are dropped", async () 
   await Promise.all(Array.from({ length: 20 }, async (_, call) => client.group().state.map.put("key", call)));
   for (let round = 0; round < 10 && closed.mock.calls.length === 0; round++) await collect();
   expect(new Set(closed.mock.contexts).size).toBe(1);
+});
+
+test("handles share one search while no agent answers, and each shortens its back-off", async () => {
+  const [opened, hurried] = [
+    vi.spyOn(ClientPool.prototype, "gateway"),
+    vi.spyOn(ReconnectDelays.prototype, "shorten"),
+  ];
+  const first = client.group();
+  await first.ready();
+  await agent.close();
+  await expect(first.state.map.get("key", { timeoutMs: 300 })).rejects.toMatchObject({
+    code: "CANNOT_CONNECT",
+  });
+  for (let request = 0; request < 5; request++) client.group();
+  expect([opened.mock.calls.length, hurried.mock.calls.length]).toEqual([1, 5]);
+  await first.close();
 });
 
 test("a dropped gossip handle is collected, unless a call waits", async () => {

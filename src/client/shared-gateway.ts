@@ -65,15 +65,11 @@ export class SharedGateway {
     });
   }
 
-  /** False while it reaches no agent. A new gateway would try at once, without this one's back-off. */
-  get isHealthy(): boolean {
-    return this.#inner.problem() === undefined;
-  }
-
   /** The gateway of one handle. The handle must cancel its own questions before it closes the view. */
   view(): AskingGateway {
     const nowMs = performance.now();
-    if (nowMs - this.#statusAtMs > statusAgeMsMax) {
+    if (this.#inner.problem() !== undefined) this.#inner.hurry?.();
+    else if (nowMs - this.#statusAtMs > statusAgeMsMax) {
       this.#statusAtMs = nowMs;
       this.#inner.refreshStatus(() => {});
     }
