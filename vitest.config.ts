@@ -9,8 +9,7 @@ import { bindImports } from "./tools/bind-imports.mjs";
 const source = fileURLToPath(new URL("./src/", import.meta.url));
 
 const sources = {
-  // Node 20 knows Symbol.asyncDispose but not `await using`, so that syntax is compiled away.
-  oxc: { target: "node20" },
+  oxc: { target: "node26" },
   plugins: [bindImports],
   resolve: {
     alias: [
@@ -59,6 +58,7 @@ const isShuffled = process.argv.some((flag) => flag.includes("shuffle"));
 
 /** What a group's log promises it promises with each mechanism: those tests run once more. So do those of the formal models. */
 const withPaxos = {
+  extends: false as const,
   ...sources,
   test: {
     ...everywhere,

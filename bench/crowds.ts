@@ -101,8 +101,7 @@ async function line(host: Host, size: number, writes: () => Promise<number>): Pr
 async function gate(host: Host, size: number, writes: () => Promise<number>): Promise<Figures> {
   const { gates, map } = host.group().state;
   const without = await writes();
-  let finish!: () => void;
-  const action = new Promise<void>((resolve) => (finish = resolve));
+  const { promise: action, resolve: finish } = Promise.withResolvers<void>();
   const callers = Array.from({ length: size }, async () => gates.once("crowd", {}, async () => action));
   // A handle's commands keep their order, so all callers wait after this write.
   await map.put("next", 1);

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
-import PgBoss from "pg-boss";
+import { PgBoss } from "pg-boss";
 import { connect, type Log, type StandardState } from "../dist/index.js";
 import { present } from "../src/core/assert.ts";
 import { openEngine } from "../src/database/url.ts";

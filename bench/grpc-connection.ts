@@ -43,7 +43,7 @@ export class GrpcConnection {
   constructor(host: string, port: number) {
     this.#authority = `${host}:${port}`;
     this.#socket = connect({ host, port, noDelay: true });
-    this.#socket.on("data", (bytes) => this.#receive(bytes));
+    this.#socket.on("data", (bytes: Buffer) => this.#receive(bytes));
     this.#socket.on("error", (error) => this.#end(error));
     this.#socket.on("close", () => this.#end(new Error("the connection closed")));
     // Streams may bring 2^30 bytes each; the connection as a whole is topped up as it is used.

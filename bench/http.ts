@@ -77,10 +77,10 @@ export async function benchHttp(
         return load(await urls[of](), script, connections, time);
       };
       progress(`http: ${workload}, warming up`);
-      for (const of of ["ours", "etcd"] as const) {
+      for (const side of ["ours", "etcd"] as const) {
         // As in `load.ts`: we measure a server that has been running, not a compiler at work.
-        await measure(of, 64, 10);
-        await measure(of, 1, 5);
+        await measure(side, 64, 10);
+        await measure(side, 1, 5);
       }
       for (const connections of clients) {
         const rounds: Record<keyof typeof urls, number>[] = [];

@@ -12,7 +12,7 @@ export interface LoadProcess {
 }
 
 export function startLoad(): LoadProcess {
-  const child = fork(script, { execArgv: ["--import", "tsx"] });
+  const child = fork(script);
   return {
     run: (request) =>
       new Promise((resolve, reject) => {

@@ -60,7 +60,9 @@ export async function startCounted(
       send.restore();
       return told.length / count;
     },
-    [Symbol.asyncDispose]: async () => void (await Promise.all(agents.map(async (agent) => agent.close()))),
+    [Symbol.asyncDispose]: async () => {
+      await Promise.all(agents.map(async (agent) => agent.close()));
+    },
   };
   const places = await createClusterFolder(mkdtempSync(join(folder, "counted-")), peers, {
     choice: { mechanism },

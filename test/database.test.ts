@@ -1,6 +1,6 @@
 /** Goal: the rules of src/database/SPEC.md. Method: an engine in memory with small limits, whose connection breaks. Real ones are in `test/integration`. */
 import { promisify } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { notDone } from "../src/core/errors.ts";
 import type { Disk } from "../src/journal/disk.ts";
@@ -41,7 +41,7 @@ describe("the acceptance tests for disks", () => {
 describe("files", () => {
   it("E1: are loaded as they were at the last sync, after any writes, renames and removals", async () => {
     const step = fc.tuple(fc.nat(9), fc.constantFrom("a", "b", "c"), fc.nat(40), fc.nat(40), fc.nat(40));
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(step, { maxLength: 40 }),
       fc.constantFrom(1, 3000),
       async (steps, unit) => {

@@ -1,7 +1,7 @@
 /** Goal: the placement of `examples/serving` keeps its invariants. Method: its commands in any order, with agents that come late or never. */
 import { equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { placement, type State } from "../examples/serving/placement.mjs";
 
@@ -40,9 +40,9 @@ function fleet() {
   return { state, renewAs, settle, vote };
 }
 
-test("never two loads of one model, never more than an agent's memory, and all models are served in the end", () => {
+test("never two loads of one model, never more than an agent's memory, and all models are served in the end", async () => {
   const steps = fc.array(fc.tuple(fc.nat(6), fc.nat(2), fc.nat(400)), { maxLength: 80 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (drawn) => {
       const { state, renewAs, settle, vote } = fleet();
       for (const [kind, which, number] of drawn) {

@@ -74,15 +74,6 @@ const ownCodeOnly = {
   },
 };
 
-/** Before version 24, Node defines the symbols of `using` only in its main context, and Jest 29 runs tests in others. @type {import("rolldown").Plugin} */
-const disposeSymbols = {
-  name: "dispose-symbols",
-  transform: (code) =>
-    /Symbol\.(?:d|asyncD)ispose/.test(code)
-      ? `Symbol.dispose ??= Symbol.for("nodejs.dispose"); Symbol.asyncDispose ??= Symbol.for("nodejs.asyncDispose");\n${code}`
-      : null,
-};
-
 /** The SDK's validator of JSON Schema is a third of it. It checks only the forms of elicitation, which we don't use. @type {import("rolldown").Plugin} */
 const noValidator = {
   name: "no-validator",
@@ -116,7 +107,7 @@ const keepingNames = {
 };
 
 const outputFiles = [
-  ...(await bundled(entryPoints, [ownCodeOnly, disposeSymbols], {
+  ...(await bundled(entryPoints, ownCodeOnly, {
     chunkFileNames: chunkName,
     codeSplitting: {
       groups: [{ name: chunkByUses(entryPoints), debugName: "uses" }],
@@ -212,7 +203,8 @@ async function bundled(names, plugin, options) {
     ),
     // For Node, Rolldown imports `node:module` in every entry point, also in those for browsers.
     platform: names.includes("browser/index") ? "neutral" : "node",
-    transform: { target: "node20.19" },
+    // Without `using`: an old Node must parse the library, or it can't say that it is too old.
+    transform: { target: "es2025" },
     plugins: [plugin],
     // `chunkByUses` needs it.
     preserveEntrySignatures: "allow-extension",

@@ -34,7 +34,7 @@ export async function bundledDeclarations(names) {
   };
   const { output } = await build({
     input,
-    plugins: [own, dts({ dtsInput: true, tsconfig: false })],
+    plugins: [own, dts({ dtsOnly: true, generator: "oxc", tsconfig: false })],
     write: false,
     // On a slow machine, it would warn each newcomer about the plugin's speed.
     checks: { bundlerTimings: false },

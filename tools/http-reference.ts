@@ -1,6 +1,5 @@
 /** Writes docs/http-api.md from the table of routes: `npm run http-reference`. A test compares both. */
 import { writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { openApi } from "../src/http/openapi.ts";
 import { common } from "../src/http/query.ts";
 import { routes } from "../src/http/routes.ts";
@@ -121,5 +120,4 @@ export function referencePage(): string {
   return `${[head + "\n" + shared, ...sections].join("\n\n")}\n`;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url))
-  writeFileSync(new URL("../docs/http-api.md", import.meta.url), referencePage());
+if (import.meta.main) writeFileSync(new URL("../docs/http-api.md", import.meta.url), referencePage());

@@ -1,6 +1,5 @@
 /** Writes the tables of LIMITS.md from the comments in `src/core/limits.ts`: `npm run limits`. A test compares both. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 
 const source = new URL("../src/core/limits.ts", import.meta.url);
 const page = new URL("../LIMITS.md", import.meta.url);
@@ -40,4 +39,4 @@ export function limitsPage() {
   return readFileSync(page, "utf8").replace(tables, () => `${texts.join("")}\n`);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) writeFileSync(page, limitsPage());
+if (import.meta.main) writeFileSync(page, limitsPage());

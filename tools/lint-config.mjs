@@ -1,6 +1,5 @@
 /** Writes `.oxlintrc.json`. Run `npm run lint:config` after a change here or in `layers.mjs`; `test/repository/lint-config.test.ts` fails if the file is outdated. */
 import { writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { bannedGlobals, layers } from "./layers.mjs";
 
 const rules = {
@@ -158,6 +157,6 @@ function lines(value, indent) {
   return `${open}\n${parts.map((part) => deeper + part).join(",\n")}\n${indent}${close}`;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   writeFileSync(new URL("../.oxlintrc.json", import.meta.url), lintConfig());
 }

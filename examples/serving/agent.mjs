@@ -48,8 +48,10 @@ const agent = await Agent.start({
   },
 });
 /** @param {object} news */
-const tell = (news) =>
-  void (process.send?.({ agent: id, ...news }) ?? console.log(JSON.stringify({ agent: id, ...news })));
+const tell = (news) => {
+  if (process.send) process.send({ agent: id, ...news });
+  else console.log(JSON.stringify({ agent: id, ...news }));
+};
 const server = await startServer({
   id,
   log: agent.group("serving", { mechanism: "raft", members: members.split(","), state }),

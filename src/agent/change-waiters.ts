@@ -69,9 +69,7 @@ export class ChangeWaiters {
   add({ filter, from, dueAt, done, cancelled, passed }: ChangesWanted): Cancel {
     const prefix = textOf(filter);
     const name = prefix.slice(0, 1 + (filter[0] ?? 0));
-    const machine = this.#machines.get(name) ?? new Machine(name);
-    this.#machines.set(name, machine);
-    // No spread: V8 would give each of these objects a hidden class of its own.
+    const machine = this.#machines.getOrInsertComputed(name, () => new Machine(name));
     const waiter: Waiter = { filter, from, dueAt, done, cancelled, passed, machine, prefix };
     const same = machine.byPrefix.get(prefix);
     if (same === undefined) {

@@ -1,5 +1,5 @@
 /** Goal: a standby's states are those of the active replica. Method: real agents on a database in memory, with small segments and frequent snapshots. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { TestSession } from "../../test/support/commands.ts";
 import { MemoryEngine } from "../../test/support/database-place.ts";
@@ -123,7 +123,7 @@ async function takeOverAfter(stage: Stage, name: string, count: number): Promise
 
 test("E9: a standby takes over with the states of the active replica, however it has followed", async () => {
   const step = fc.tuple(fc.nat(9), fc.constantFrom(...names), fc.nat(40));
-  const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 20 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 8, maxLength: 20 }), async (steps) => {
     const stage = await Stage.start();
     for (const [kind, name, count] of [...steps, [0, "main", 1] as const]) {
       if (kind === 0) await takeOverAfter(stage, name, count);

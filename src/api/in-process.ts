@@ -81,8 +81,7 @@ export function findOrMake<
   Group extends { checkSame(member: AgentId, options: Options): void },
 >(groupsOf: GroupsOf<Group>, options: Options, make: (onGone: () => void) => Group): Group {
   const { network, members } = options;
-  const groups = groupsOf.get(network) ?? new Map<AgentId, Group>();
-  groupsOf.set(network, groups);
+  const groups = groupsOf.getOrInsertComputed(network, () => new Map<AgentId, Group>());
   for (const member of members) {
     const group = groups.get(member);
     if (group === undefined) continue;

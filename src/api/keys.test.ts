@@ -37,7 +37,7 @@ class Relay {
       ] as const) {
         one.on("error", () => other.destroy());
         one.on("close", () => other.destroy());
-        one.on("data", (bytes) => {
+        one.on("data", (bytes: Buffer) => {
           relay.#heard.push(bytes);
           other.write(bytes);
         });

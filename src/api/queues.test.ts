@@ -155,7 +155,7 @@ test("invalid arguments are refused before anything is sent", async () => {
 });
 
 test("work that ends with its handle leaves nothing on the caller's signal", async () => {
-  // On Node 20, a signal keeps a little of every signal that `any` made from it.
+  // A signal refers to every signal that `any` made from it, until a full garbage collection.
   using any = vi.spyOn(AbortSignal, "any");
   const group = threeMembers();
   const { signal } = new AbortController();

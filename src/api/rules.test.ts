@@ -42,9 +42,9 @@ class Group {
       // oxlint-disable-next-line no-await-in-loop -- each port is free once the one before is known
       this.#ports.set(id, await freePort());
     }
-    onTestFinished(
-      async () => void (await Promise.all([...this.agents.values()].map(async (one) => one.close()))),
-    );
+    onTestFinished(async () => {
+      await Promise.all([...this.agents.values()].map(async (one) => one.close()));
+    });
     return this;
   }
 

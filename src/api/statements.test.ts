@@ -36,7 +36,9 @@ async function group(mechanism: "raft" | "pbft" = "raft") {
     state,
   });
   const handles = [first, first.peer("bob"), first.peer("cyd"), first.peer("bot")] as const;
-  onTestFinished(async () => void (await Promise.all(handles.map(async (handle) => handle.close()))));
+  onTestFinished(async () => {
+    await Promise.all(handles.map(async (handle) => handle.close()));
+  });
   const [{ state: ann }, { state: bob }, { state: cyd }, { state: bot }] = handles;
   const certificate = async (of = bot, at?: "local"): Promise<Uint8Array> =>
     ((await of.statements.certify(about, policy, { at })) as { certificate: Uint8Array }).certificate;

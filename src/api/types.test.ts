@@ -69,7 +69,7 @@ test("states have the handle types of their kinds, and unknown names don't compi
       [argument?: number | undefined, options?: ReadCall]
     >();
     // @ts-expect-error -- there is no such state
-    void group.state.other;
+    expectTypeOf(group.state.other).toBeAny();
     // @ts-expect-error -- the map holds texts
     void group.state.config.put("k", 5);
     // @ts-expect-error -- it takes a number
@@ -78,7 +78,7 @@ test("states have the handle types of their kinds, and unknown names don't compi
     void group.state.counter.add();
     const bare = createConsensus("raft", "a", []);
     // @ts-expect-error -- no states were given
-    void bare.state.config;
+    expectTypeOf(bare.state.config).toBeAny();
   };
   expectTypeOf(use).returns.toBeVoid();
 });

@@ -1,7 +1,7 @@
 /** Goal: other programs read our envelopes, and we read theirs. Method: published vectors, and Node as the other side. */
-import fc from "fast-check";
-import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { fromBase64, toBase64, toBase64Url } from "../core/byte-text.ts";
+import * as fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { fromBase64, toBase64Url } from "../core/byte-text.ts";
 import { encodeText, MalformedError } from "../core/index.ts";
 import {
   base64ByNode,
@@ -30,29 +30,22 @@ describe("DSSE", () => {
     const { key, envelope } = publishedByInToto();
     const signed = readSigned(nodeVerifier, { key, envelope });
     expect(() => contentOf(signed.envelope)).toThrow(MalformedError);
-    const payload = toBase64(fromBase64("it", signed.envelope.payload).with(9, 0));
+    const payload = fromBase64("it", signed.envelope.payload).with(9, 0).toBase64();
     expect(() => readSigned(nodeVerifier, { key, envelope: { ...signed.envelope, payload } })).toThrow(
       "has not signed",
     );
   });
 
-  it("reads and writes base64 as Node does, in both alphabets", () => {
-    fc.assert(
+  it("reads and writes base64 as Node does, in both alphabets", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300, size: "max" }), (bytes) => {
         const texts = base64ByNode(bytes);
-        expect([toBase64(bytes), toBase64Url(bytes)]).toEqual(texts);
+        expect([bytes.toBase64(), toBase64Url(bytes)]).toEqual(texts);
         for (const text of texts) expect(fromBase64("it", text)).toEqual(bytes);
       }),
     );
     for (const wrong of ["a", "ab c", "a=b=", 5])
       expect(() => fromBase64("it", wrong)).toThrow(MalformedError);
-  });
-
-  it("makes a long text of base64 in one piece, not digit by digit", () => {
-    const decode = vi.spyOn(TextDecoder.prototype, "decode");
-    onTestFinished(() => decode.mockRestore());
-    const text = toBase64(new Uint8Array(3000));
-    expect(decode.mock.results).toEqual([{ type: "return", value: text }]);
   });
 
   it("takes another program's spelling, ignores keyid, and skips signatures of others", () => {
@@ -71,7 +64,7 @@ describe("DSSE", () => {
       payload: toBase64Url(payload),
       signatures: [{ sig: "AAAA" }, { keyid: "another", sig }],
     };
-    const signed = readSigned(nodeVerifier, { key: toBase64(signer.publicKey), envelope });
+    const signed = readSigned(nodeVerifier, { key: signer.publicKey.toBase64(), envelope });
     expect(contentOf(signed.envelope)).toEqual(content);
     expect(signed.envelope.signatures).toHaveLength(1);
   });
@@ -81,7 +74,7 @@ describe("DSSE", () => {
     const changed = sign({ ...content, predicate: { n: 2 } }, newSigner());
     const wrong = [
       { key: changed.key, envelope },
-      { key: toBase64(new Uint8Array(32)), envelope },
+      { key: new Uint8Array(32).toBase64(), envelope },
       { key, envelope: { ...envelope, payload: changed.envelope.payload } },
       { key, envelope: { ...envelope, payloadType: "application/json" } },
       { key, envelope: { ...envelope, signatures: [] } },
@@ -101,7 +94,7 @@ describe("DSSE", () => {
   ])("refuses a statement with %s", (_, changes, why) => {
     const { envelope } = sign(content, newSigner());
     const statement = strictJson(fromBase64("it", envelope.payload)) as object;
-    const payload = toBase64(encodeText(JSON.stringify({ ...statement, ...changes })));
+    const payload = encodeText(JSON.stringify({ ...statement, ...changes })).toBase64();
     expect(() => contentOf(readEnvelope({ ...envelope, payload }))).toThrow(why);
   });
 

@@ -1,5 +1,5 @@
 /** DSSE envelopes over in-toto statements, signed with Ed25519. `docs/certificates.md` has the format. */
-import { fromBase64, toBase64, toBase64Url, toHex } from "../core/byte-text.ts";
+import { fromBase64, toBase64Url } from "../core/byte-text.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
 import {
   type AgentId,
@@ -59,8 +59,8 @@ export function sign({ subject, type, predicate }: StatementContent, signer: Sig
   };
   const payload = encodeText(canonicalJson(statement));
   const key = toBase64Url(signer.publicKey);
-  const signatures = [{ keyid: key, sig: toBase64(signer.sign(signedBytes(payloadType, payload))) }];
-  return { key, envelope: { payloadType, payload: toBase64(payload), signatures } };
+  const signatures = [{ keyid: key, sig: signer.sign(signedBytes(payloadType, payload)).toBase64() }];
+  return { key, envelope: { payloadType, payload: payload.toBase64(), signatures } };
 }
 
 /** Keeps only what we know, in one spelling. Throws `MalformedError`, as do all functions here that read. */
@@ -69,9 +69,9 @@ export function readEnvelope(given: Json | undefined): Envelope {
   if (type !== payloadType) throw new MalformedError(`its payloadType is not ${payloadType}`);
   return {
     payloadType,
-    payload: toBase64(fromBase64("its payload", payload)),
+    payload: fromBase64("its payload", payload).toBase64(),
     signatures: listIn("signatures", signatures, signaturesMax).map((each) => {
-      return { sig: toBase64(fromBase64("a signature", objectIn("a signature", each)["sig"])) };
+      return { sig: fromBase64("a signature", objectIn("a signature", each)["sig"]).toBase64() };
     }),
   };
 }
@@ -126,7 +126,7 @@ export function subjectIn(descriptor: Json | undefined): Subject {
 }
 
 export function sha256Of(verifierOf: VerifierOf, bytes: Uint8Array): string {
-  return toHex(verifierOf(new Map()).hash([bytes]));
+  return verifierOf(new Map()).hash([bytes]).toHex();
 }
 
 /** Refuses a key that an object has twice: programs differ in which one they take, so they would see different statements. */

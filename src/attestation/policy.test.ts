@@ -1,5 +1,5 @@
 /** Goal: a policy means the same on a line and as JSON, and reports correctly what is missing. Method: random policies, against all sets of names. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import { fewestFor, namesIn, type Policy, policyText, readPolicy, remainder } from "./policy.ts";
@@ -20,8 +20,8 @@ function isMet({ atLeast, of }: Policy, names: readonly string[]): boolean {
   );
 }
 
-it("is read back from its line and its JSON", () => {
-  fc.assert(
+it("is read back from its line and its JSON", async () => {
+  await fc.assert(
     fc.property(policies, (policy) => {
       for (const given of [policy, policyText(policy), JSON.stringify(policy)])
         expect(readPolicy(given)).toEqual(policy);
@@ -59,8 +59,8 @@ it("S49: refuses a name twice, and whatever is unclear", () => {
     expect(() => readPolicy(line)).toThrow(MalformedError);
 });
 
-it("S49: is met exactly when its thresholds are, and knows the fewest that are missing", () => {
-  fc.assert(
+it("S49: is met exactly when its thresholds are, and knows the fewest that are missing", async () => {
+  await fc.assert(
     fc.property(policies, fc.nat(511), (policy, bits) => {
       const all = namesIn(policy);
       const some = (mask: number): string[] => all.filter((_, at) => (mask >> at) % 2 === 1);

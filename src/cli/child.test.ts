@@ -51,7 +51,9 @@ test.skipIf(process.platform === "win32")("what a suspended program leaves behin
   };
   const relay = { to: new PassThrough(), onChunk };
   await runChild({ command: ["sh", "-c", script, folder], environment: {}, input: "", suspender, relay });
-  onTestFinished(() => void (existsSync(join(folder, "done")) || process.kill(-pid, "SIGKILL")));
+  onTestFinished(() => {
+    if (!existsSync(join(folder, "done"))) process.kill(-pid, "SIGKILL");
+  });
   writeFileSync(join(folder, "go"), "");
   await until(() => existsSync(join(folder, "done")), "the process in the background goes on");
 });

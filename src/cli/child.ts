@@ -161,10 +161,14 @@ function forwardSignals(tree: ProcessTree, end: NodeJS.SignalsListener, suspende
     process.kill(process.pid, "SIGTSTP");
     process.once("SIGTSTP", stop);
     // Overdue timers run first, and notice if what we hold has expired.
-    continuing = setTimeout(() => void (suspender?.isSuspended === true || tree.signal("SIGCONT")), 1);
+    continuing = setTimeout(() => {
+      if (suspender?.isSuspended !== true) tree.signal("SIGCONT");
+    }, 1);
   };
   // An outer `quorate`, or `fg`, continues the program together with us.
-  const keepSuspended = (): void => void (suspender?.isSuspended === true && suspender.suspend());
+  const keepSuspended = (): void => {
+    if (suspender?.isSuspended === true) suspender.suspend();
+  };
   for (const name of passedOn) process.once(name, end);
   process.on("SIGCONT", keepSuspended);
   process.on("SIGUSR2", passOnUser).once("SIGQUIT", quit).once("exit", kill).once("SIGTSTP", stop);

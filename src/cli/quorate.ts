@@ -29,7 +29,7 @@ if (words[0] === "-v" || words[0] === "--version") {
 
 function mayCache(): boolean {
   if (process.env["NODE_DISABLE_COMPILE_CACHE"] || unsupportedNodeMessage() !== undefined) return false;
-  // Our loader uses `require` for packages, and some are ES modules. That fails in Node 22 before 22.12, and with Yarn's Plug'n'Play.
+  // Our loader uses `require` for packages, and some are ES modules. That fails under `--no-require-module`, and may with Yarn's Plug'n'Play.
   return process.features.require_module && process.versions["pnp"] === undefined;
 }
 

@@ -143,9 +143,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   }
 
   use(user: LinkUser): Cancel {
-    const users = this.#users.get(user.group) ?? new Set();
-    users.add(user);
-    this.#users.set(user.group, users);
+    const users = this.#users.getOrInsert(user.group, new Set()).add(user);
     return () => {
       users.delete(user);
       if (users.size === 0 && this.#users.get(user.group) === users) this.#users.delete(user.group);

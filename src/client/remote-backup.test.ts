@@ -12,12 +12,7 @@ afterEach(() => void vi.restoreAllMocks().useRealTimers());
 async function slowBackup(signal: AbortSignal) {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const asked: ((answer: object) => void)[] = [];
-  const ask = (
-    kind: string,
-    _group: string,
-    _question: unknown,
-    settle: (answer: object) => void,
-  ): unknown =>
+  const ask = (kind: string, _group: string, _question: unknown, settle: (answer: object) => void): unknown =>
     kind === "backup"
       ? settle({ kind: "opened", snapshot: { byteLength: 4, pieceBytes: 1 } })
       : asked.push(settle);

@@ -53,7 +53,7 @@ export class ChangeWatch {
   join(session: string, pid?: number): void {
     if (pid !== undefined && processExists(pid)) this.#hosts.set(session, pid);
     else this.#hosts.delete(session);
-    this.#notes.set(session, this.#notes.get(session) ?? []);
+    this.#notes.getOrInsert(session, []);
   }
 
   /** Drops its notes, because the next session may get the same name. */

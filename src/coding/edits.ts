@@ -1,5 +1,4 @@
 /** Areas that are taken by an edit, without a call of `take_area`. */
-import { grouped } from "../platform/grouped.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaFace, checkAreas } from "../faces/leases/area-face.ts";
 import { activityIn, holderLine } from "../faces/who.ts";
@@ -33,7 +32,7 @@ export async function endCleanEdits(
 /** The edits to release so that `more` fit: the oldest of the session that has most. */
 export function surplusEdits(holders: readonly AreaHolder[], more: number): readonly AreaHolder[] {
   const edits = holders.filter(({ intent }) => intent === edited);
-  const bySession = [...grouped(edits, ({ holder }) => holder).values()];
+  const bySession = [...Map.groupBy(edits, ({ holder }) => holder).values()];
   return bySession
     .toSorted((a, b) => b.length - a.length)
     .flat()

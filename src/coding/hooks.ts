@@ -7,7 +7,6 @@ import { type AreaFace, reserveArea } from "../faces/leases/area-face.ts";
 import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine } from "../faces/who.ts";
-import { grouped } from "../platform/grouped.ts";
 import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
@@ -207,7 +206,7 @@ class HookSession {
       if (elsewhere.length > 0) this.#watch.tell(elsewhere.join("\n"), name);
       await this.#holdEdited(name, files);
     };
-    await Promise.all([...grouped(changes, ({ by }) => by)].map(handle));
+    await Promise.all([...Map.groupBy(changes, ({ by }) => by)].map(handle));
   }
 
   /** Between turns no edit is in progress, even one that the user denied: marks them all as finished. */

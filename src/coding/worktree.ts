@@ -7,7 +7,6 @@ import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { nearestWith, type Project, projectAt, withParents } from "../client/project.ts";
 import { dataFolderName } from "../client/find-socket.ts";
 import { realPath } from "../files/access.ts";
-import { grouped } from "../platform/grouped.ts";
 import { inBatches } from "../platform/turns.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
@@ -90,7 +89,7 @@ export class Worktree {
         return { area, editedMs, root, path: relative(root, file).replaceAll(sep, "/") || "." };
       });
     const clean = new Set<string>();
-    for (const [root, those] of grouped(files, (file) => file.root)) {
+    for (const [root, those] of Map.groupBy(files, (file) => file.root)) {
       const paths = those.map(({ path }) => path);
       // oxlint-disable-next-line no-await-in-loop -- one repository at a time
       const [changed, tracked] = await Promise.all([

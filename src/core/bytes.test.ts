@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { AssertionError } from "./assert.ts";
 import {
@@ -18,8 +18,8 @@ import { MalformedError } from "./errors.ts";
 const uint53 = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 
 describe("numbers in bytes", () => {
-  it("are little-endian, as DataView defines it", () => {
-    fc.assert(
+  it("are little-endian, as DataView defines it", async () => {
+    await fc.assert(
       fc.property(uint53, fc.nat(5), (value, at) => {
         const bytes = new Uint8Array(16);
         const view = new DataView(bytes.buffer);
@@ -51,9 +51,9 @@ describe("numbers in bytes", () => {
 });
 
 describe("byte arrays", () => {
-  it("are equal only if every byte is", () => {
+  it("are equal only if every byte is", async () => {
     const bytes = fc.uint8Array({ maxLength: 4, max: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, (a, b) => {
         expect(equalBytes(a, b)).toBe(a.join() === b.join());
       }),
@@ -98,8 +98,8 @@ describe("a writer and a reader", () => {
     return writer.finish();
   };
 
-  it("return every field, however often the writer had to grow", () => {
-    fc.assert(
+  it("return every field, however often the writer had to grow", async () => {
+    await fc.assert(
       fc.property(fc.array(field, { maxLength: 30 }), fc.constantFrom(0, 1, 100), (fields, arrayBytes) => {
         const reader = new ByteReader(write(fields, new ByteWriter(arrayBytes)));
         for (const item of fields) {
@@ -111,8 +111,8 @@ describe("a writer and a reader", () => {
     );
   });
 
-  it("allow several structures in one array, which stay unchanged after a cut", () => {
-    fc.assert(
+  it("allow several structures in one array, which stay unchanged after a cut", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(field, { maxLength: 5 }), { maxLength: 12 }), (structures) => {
         const writer = new ByteWriter(100);
         const cut = structures.map((fields) => {
@@ -131,8 +131,8 @@ describe("a writer and a reader", () => {
     );
   });
 
-  it("keep finished structures unchanged while others are written", () => {
-    fc.assert(
+  it("keep finished structures unchanged while others are written", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(field, { maxLength: 30 }), { maxLength: 5 }), (structures) => {
         const abandoned = new ByteWriter().text("never finished");
         const writers = structures.map((_, place) => new ByteWriter().uint8(place));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { concatBytes } from "./bytes.ts";
 import { crc32, crc32Range, combinedCrc32 } from "./checksum.ts";
@@ -31,8 +31,8 @@ describe("CRC-32", () => {
     }
   });
 
-  it("of a range equals that of the range's bytes alone", () => {
-    fc.assert(
+  it("of a range equals that of the range's bytes alone", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(60), fc.nat(60), (bytes, a, b) => {
         const [from, to] = [Math.min(a, b, bytes.byteLength), Math.min(Math.max(a, b), bytes.byteLength)];
         expect(crc32Range(bytes, from, to)).toBe(crcByDefinition(bytes.slice(from, to)));
@@ -40,15 +40,15 @@ describe("CRC-32", () => {
     );
   });
 
-  it("continues from a seed", () => {
-    fc.assert(
+  it("continues from a seed", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(60), (bytes, at) => {
         expect(crc32(bytes.subarray(at), crc32(bytes.subarray(0, at)))).toBe(crc32(bytes));
       }),
     );
   });
 
-  it("of two pieces can be combined from their own CRCs, whatever their lengths", () => {
+  it("of two pieces can be combined from their own CRCs, whatever their lengths", async () => {
     const joined = fc.property(
       fc.uint8Array({ maxLength: 60 }),
       fc.uint8Array({ maxLength: 3000 }),
@@ -58,7 +58,7 @@ describe("CRC-32", () => {
         );
       },
     );
-    fc.assert(joined);
+    await fc.assert(joined);
   });
 
   it("of two pieces can be combined if the second one is long", () => {

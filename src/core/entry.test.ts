@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { concatBytes, readUint32, writeUint32 } from "./bytes.ts";
 import { crc32 } from "./checksum.ts";
@@ -119,8 +119,8 @@ describe("the bytes of an entry", () => {
     });
   });
 
-  it("can be decoded, whatever the payload and the offset", () => {
-    fc.assert(
+  it("can be decoded, whatever the payload and the offset", async () => {
+    await fc.assert(
       fc.property(command, uint53, uint53, uint53, fc.nat(9), (header, index, inTerm, time, offset) => {
         const alone = encodeCommand(header, header.payload);
         const bytes = concatBytes([new Uint8Array(offset), alone]);
@@ -172,8 +172,8 @@ describe("the bytes of an entry", () => {
 });
 
 describe("a run", () => {
-  it("of consecutive entries is decoded to first index, last index and the same bytes", () => {
-    fc.assert(
+  it("of consecutive entries is decoded to first index, last index and the same bytes", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 1000 }),
         fc.array(fc.nat(3), { minLength: 1, maxLength: 8 }),
@@ -200,7 +200,7 @@ describe("a run", () => {
     }
   });
 
-  it("is rejected exactly if one of its entries has a wrong checksum", () => {
+  it("is rejected exactly if one of its entries has a wrong checksum", async () => {
     const run = runOf(4, [2, 2, 2, 2], 40);
     const length = entryLength(run.bytes, 0);
     // Only in checksums and payloads: other fields are checked before the checksum.
@@ -209,7 +209,7 @@ describe("a run", () => {
       fc.integer({ min: entryHeaderBytes, max: length - 1 }),
     );
     const change = fc.record({ entry: fc.nat(3), place, mask: fc.nat(255) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), (changes) => {
         const changed = run.bytes.slice();
         for (const { entry, place: at, mask } of changes) changed[entry * length + at]! ^= mask;

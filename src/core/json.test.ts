@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteWriter } from "./bytes.ts";
 import { MalformedError } from "./errors.ts";
@@ -24,8 +24,8 @@ function nested(depth: number): unknown {
 }
 
 describe("plain data", () => {
-  it("is the same after encoding and decoding", () => {
-    fc.assert(
+  it("is the same after encoding and decoding", async () => {
+    await fc.assert(
       fc.property(json, (value) => {
         expect(decodeJson(encodeJson(value))).toEqual(JSON.parse(JSON.stringify(value)));
       }),
@@ -94,7 +94,7 @@ describe("plain data", () => {
 });
 
 describe("the canonical form", () => {
-  it("is JSON, and the same for equal values with any order of keys", () => {
+  it("is JSON, and the same for equal values with any order of keys", async () => {
     const reversed = (value: Json): Json => {
       if (Array.isArray(value)) return (value as readonly Json[]).map(reversed);
       if (typeof value !== "object" || value === null) return value;
@@ -106,7 +106,7 @@ describe("the canonical form", () => {
         ),
       );
     };
-    fc.assert(
+    await fc.assert(
       fc.property(json, (value) => {
         const plain = plainJson(value);
         expect(canonicalJson(reversed(plain))).toBe(canonicalJson(plain));

@@ -3,7 +3,7 @@
  * requested. Method: a table of changes worked out by hand; random changes compared with a simple model; and majorities
  * checked by brute force.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { publicKeyBytes, type Address, type AgentId } from "./ids.ts";
 import { limits } from "./limits.ts";
@@ -335,8 +335,8 @@ const move = fc.oneof(
 );
 
 describe("R23 R24 R28 any sequence of changes", () => {
-  test("keeps every configuration valid: quorums of consecutive ones overlap, and members keep their keys", () => {
-    fc.assert(
+  test("keeps every configuration valid: quorums of consecutive ones overlap, and members keep their keys", async () => {
+    await fc.assert(
       fc.property(founding, fc.array(move, { maxLength: 12 }), (first, moves) => {
         let members = first;
         const founders = allMembers(first);
@@ -367,8 +367,8 @@ describe("R23 R24 R28 any sequence of changes", () => {
     return members.next.length > 0 ? enterJoint(members) : undefined;
   }
 
-  test("leads to the requested members, as a simple model computes them", () => {
-    fc.assert(
+  test("leads to the requested members, as a simple model computes them", async () => {
+    await fc.assert(
       fc.property(
         founding,
         fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 5 }),
@@ -398,8 +398,8 @@ describe("R23 R24 R28 any sequence of changes", () => {
     );
   });
 
-  test("changes nothing if it is repeated", () => {
-    fc.assert(
+  test("changes nothing if it is repeated", async () => {
+    await fc.assert(
       fc.property(founding, fc.array(step, { maxLength: 5 }), (first, steps) => {
         const result = planMembers(first, { steps });
         if (result.kind === "fault") return;
@@ -410,7 +410,7 @@ describe("R23 R24 R28 any sequence of changes", () => {
     );
   });
 
-  test("allows only successors whose majorities overlap, and no unrelated configuration", () => {
+  test("allows only successors whose majorities overlap, and no unrelated configuration", async () => {
     const sound = fc
       .record({
         voters: fc.subarray(names, { minLength: 1 }),
@@ -421,7 +421,7 @@ describe("R23 R24 R28 any sequence of changes", () => {
       .map((lists): Members => ({ ...lists, addresses: new Map(), keys: new Map() }))
       .filter((members) => isSound(members));
     let followers = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(sound, sound, quorums, (first, second, sizes) => {
         const [before, after] = [first, second].map((members) => ({ ...members, quorums: sizes }));
         if (before === undefined || after === undefined || !mayFollow(before, after)) return;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NumberTable } from "./number-table.ts";
 
 // Goal: the table is a map from numbers to items. Method: compare it with a `Map` after every step. The numbers are few, or
@@ -18,8 +18,8 @@ const steps = fc.array(
 );
 
 describe("a table of numbered items", () => {
-  it("holds what was added and not deleted, like a Map", () => {
-    fc.assert(
+  it("holds what was added and not deleted, like a Map", async () => {
+    await fc.assert(
       fc.property(steps, (given) => {
         const table = new NumberTable<string>();
         const model = new Map<number, string>();

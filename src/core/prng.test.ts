@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { AssertionError } from "./assert.ts";
 import { Prng } from "./prng.ts";
@@ -42,8 +42,8 @@ describe("the generator", () => {
     expect(draw(new Prng(Number.MAX_SAFE_INTEGER), 3)).toEqual([2492208897, 887759822, 3116114371]);
   });
 
-  it("is SplitMix32 and xoshiro128++, for every seed", () => {
-    fc.assert(
+  it("is SplitMix32 and xoshiro128++, for every seed", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }), (seed) => {
         const expected = reference(seed);
         for (const number of draw(new Prng(seed), 12)) expect(number).toBe(expected.next().value);

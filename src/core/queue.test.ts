@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Queue } from "./queue.ts";
 
 describe("a queue", () => {
-  it("returns items in order, whatever is pushed and taken in between", () => {
-    fc.assert(
+  it("returns items in order, whatever is pushed and taken in between", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: -1, max: 3 }), { maxLength: 300 }), (steps) => {
         const queue = new Queue<number>();
         const model: number[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { AgentId, LogIndex } from "./ids.ts";
 import {
@@ -100,8 +100,8 @@ describe("a majority", () => {
     expect(() => majority(-1)).toThrow("whole number");
   });
 
-  it("pitfall 8: commits the same index as brute force, also if some indices are unknown", () => {
-    fc.assert(
+  it("pitfall 8: commits the same index as brute force, also if some indices are unknown", async () => {
+    await fc.assert(
       fc.property(situation, ({ voters, matched }) => {
         const map = mapOf(voters, matched);
         const expected = committedByBruteForce(voters, map, moreThanHalfOf(voters));
@@ -110,8 +110,8 @@ describe("a majority", () => {
     );
   });
 
-  it("pitfall 8: decides a vote as soon as the missing votes can't change it, and no sooner", () => {
-    fc.assert(
+  it("pitfall 8: decides a vote as soon as the missing votes can't change it, and no sooner", async () => {
+    await fc.assert(
       fc.property(situation, ({ voters, votes }) => {
         const map = mapOf(voters, votes);
         const expected = voteByBruteForce(voters, map, moreThanHalfOf(voters));
@@ -143,8 +143,8 @@ describe("joint quorums", () => {
     votes: fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 6, maxLength: 6 }),
   });
 
-  it("pitfall 8: commit only what both sets commit", () => {
-    fc.assert(
+  it("pitfall 8: commit only what both sets commit", async () => {
+    await fc.assert(
       fc.property(sets, ({ voters, outgoing, matched }) => {
         const map = mapOf(agents(6), matched);
         const expected = Math.min(committedIndex(voters, lookUp(map)), committedIndex(outgoing, lookUp(map)));
@@ -153,8 +153,8 @@ describe("joint quorums", () => {
     );
   });
 
-  it("win if both sets win, and lose if either loses", () => {
-    fc.assert(
+  it("win if both sets win, and lose if either loses", async () => {
+    await fc.assert(
       fc.property(sets, ({ voters, outgoing, votes }) => {
         const map = mapOf(agents(6), votes);
         const voteOf = (id: AgentId): boolean | undefined => map.get(id);
@@ -216,8 +216,8 @@ describe("flexible quorums", () => {
     expect(() => flexible(sizes)).toThrow(expect.objectContaining({ code: "BAD_OPTION" }));
   });
 
-  it("commit and elect by their own sizes", () => {
-    fc.assert(
+  it("commit and elect by their own sizes", async () => {
+    await fc.assert(
       fc.property(situation, fc.nat(), ({ voters, matched, votes }, pick) => {
         const needed = 1 + (pick % voters.length);
         const enough: Enough = (members) => members.length >= needed;
@@ -270,8 +270,8 @@ describe("flexible quorums", () => {
 });
 
 describe("weighted quorums", () => {
-  it("commit and elect by the definition, for all weights", () => {
-    fc.assert(
+  it("commit and elect by the definition, for all weights", async () => {
+    await fc.assert(
       fc.property(situation, ({ voters, matched, votes, weights, share }) => {
         const total = weights.reduce((sum, weight) => sum + weight, 0);
         fc.pre(total > 0);

@@ -3,7 +3,7 @@
  * are applied by other releases too, so the fast reader must give what `JSON.parse` gives, or nothing.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteWriter } from "./bytes.ts";
 import { flatObjectAt, notWritten, putSmallJson } from "./small-json.ts";
@@ -22,8 +22,8 @@ const { value } = fc.letrec((tie) => ({
   ),
 }));
 
-test("a value is written as JSON.stringify writes it, or not at all", () => {
-  fc.assert(
+test("a value is written as JSON.stringify writes it, or not at all", async () => {
+  await fc.assert(
     fc.property(value, fc.nat(200), fc.nat(3), (given, room, at) => {
       const bytes = new Uint8Array(room);
       const end = putSmallJson(given, bytes, at);
@@ -58,14 +58,14 @@ function flatObjectIn(json: string): object | undefined {
   return flatObjectAt(bytes, 1, bytes.length - 1);
 }
 
-test("an object is read as JSON.parse reads it, or not at all, also after a random edit", () => {
+test("an object is read as JSON.parse reads it, or not at all, also after a random edit", async () => {
   const key = fc.constantFrom("a", "aba", "aca", "", "1", "__proto__", "constructor", "ä");
   const fields = fc.array(fc.tuple(key, fc.oneof(fc.string({ maxLength: 4 }), power, fc.nat(12))), {
     maxLength: 4,
   });
   const signs = fc.constantFrom("", ...'{}[]",:\\0-.e \n\0ä'.split(""));
   const change = fc.option(fc.tuple(fc.nat(), fc.nat(1), signs), { freq: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(fields, change, (pairs, changed) => {
       const whole = `{${pairs.map((pair) => pair.map((part) => JSON.stringify(part)).join(":")).join(",")}}`;
       const [place, dropped, sign] = changed ?? [0, 0, ""];

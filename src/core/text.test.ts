@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedError } from "./errors.ts";
 import {
@@ -19,8 +19,8 @@ const character = fc
   .map((code) => String.fromCodePoint(code));
 
 describe("text", () => {
-  it("is the same after encoding and decoding, in every script", () => {
-    fc.assert(
+  it("is the same after encoding and decoding, in every script", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: character, maxLength: 40 }), (text) => {
         expect(decodeText(encodeText(text))).toBe(text);
       }),
@@ -60,8 +60,8 @@ describe("text", () => {
     expect(() => decodeName(Uint8Array.of(0xe9), 0, 1)).toThrow(MalformedError);
   });
 
-  it("is encoded the same way into a larger array, and changes no other bytes", () => {
-    fc.assert(
+  it("is encoded the same way into a larger array, and changes no other bytes", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: character, maxLength: 200 }), fc.nat(9), (text, at) => {
         const bytes = new Uint8Array(10 + text.length * utf8BytesMax).fill(0xff);
         const written = encodeTextInto(text, bytes, at);
@@ -74,9 +74,9 @@ describe("text", () => {
     );
   });
 
-  it("has the length that the encoder gives it, also with lone surrogates", () => {
+  it("has the length that the encoder gives it, also with lone surrogates", async () => {
     const unit = fc.oneof(character, fc.constantFrom("\uD800", "\uDC00"));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(unit, { maxLength: 10 }), (units) => {
         expect(utf8Length(units.join(""))).toBe(new TextEncoder().encode(units.join("")).length);
       }),

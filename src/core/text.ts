@@ -68,7 +68,7 @@ export function utf8Length(text: string): number {
 
 /** False if the text has lone surrogates, which UTF-8 can't represent. */
 export function isWellFormed(text: string): boolean {
-  return (text as string & { isWellFormed(): boolean }).isWellFormed();
+  return text.isWellFormed();
 }
 
 /** At most the first `length` UTF-16 code units. Unlike `slice`, it never cuts an emoji in half, which UTF-8 could not represent. */

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { MemoryEngine } from "../../test/support/database-place.ts";
 import { temporaryFolder } from "../../test/support/runtime.ts";
@@ -79,7 +79,7 @@ const many = (count: number): string[] => Array.from({ length: count }, () => "x
 
 test("E7: a standby that has followed any changes takes over with the same files as a new replica", async () => {
   const step = fc.tuple(fc.nat(7), fc.constantFrom("a", "b", "c"), fc.nat(20), fc.nat(9), fc.nat(9));
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
     const stage = await Stage.start();
     const { engine, files, copy } = stage;
     // Pages arrive between the writer's transactions.

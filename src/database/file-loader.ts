@@ -7,7 +7,6 @@ import { dirname, join } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { writeAll } from "../files/durable-file.ts";
 import { snapshotOfFile } from "../journal/snapshot-format.ts";
-import { grouped } from "../platform/grouped.ts";
 import { type Engine, type Head, lastNumber, type Part, type PartKey } from "./engine.ts";
 import { filesPerGeneration, type LoadedFile, StoredFile, StoredFiles } from "./stored-files.ts";
 import type { Writer } from "./writer.ts";
@@ -128,7 +127,7 @@ export class FileLoader {
       // Begin with small pages, since known files may follow.
       const growth = performance.now() - askedAtMs < quickPageMs ? 4 : 1;
       count = Math.min(growth * Math.max(found.length, firstCount), pagePartsMax);
-      for (const parts of grouped(page, ({ file }) => file).values()) {
+      for (const parts of Map.groupBy(page, ({ file }) => file).values()) {
         if (parts[0]!.part === 0 || parts[0]!.file !== current?.file.number) {
           current = this.#open(parts.shift()!, seen);
           const end = endOf(current, pass);

@@ -150,7 +150,7 @@ export class GroupRunner implements HostedGroup, Timed {
     const silentMicros = this.host.clock.monotonic() - this.#leaderHeardAt;
     return {
       mechanism: this.options.mechanism,
-      ...status, // Not first: V8 would make new hidden classes for each result.
+      ...status,
       applied: this.applied,
       self: this.host.self,
       // For a hibernating group the driver watches the leader.

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { never, type Micros } from "../core/ids.ts";
 import { DeadlineHeap, type Timed } from "./heap.ts";
 
@@ -43,9 +43,9 @@ describe("D5: the heap of deadlines", () => {
     expect(() => new DeadlineHeap<Item>().set(item("a"), Number.NaN as Micros)).toThrow(/instant/);
   });
 
-  it("pitfall 69: agrees with a sorted list, whatever is set, moved and removed", () => {
+  it("pitfall 69: agrees with a sorted list, whatever is set, moved and removed", async () => {
     const step = fc.record({ which: fc.nat(11), deadline: fc.option(fc.nat(50), { nil: undefined }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const heap = new DeadlineHeap<Item>();
         const items = Array.from({ length: 12 }, (_, at) => item(String(at)));

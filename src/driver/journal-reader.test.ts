@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes, emptyBytes } from "../core/bytes.ts";
 import {
   encodeCommand,
@@ -62,9 +62,9 @@ describe("D11: entries read from records", () => {
     expect(pairs(gatherer.finish()!)).toEqual(["2:1"]);
   });
 
-  it("equal those of replaying all records, whatever was truncated on the way", () => {
+  it("equal those of replaying all records, whatever was truncated on the way", async () => {
     const step = fc.record({ back: fc.nat(6), length: fc.integer({ min: 1, max: 5 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { minLength: 1, maxLength: 30 }),
         fc.nat(20),

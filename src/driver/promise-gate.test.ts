@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Send } from "../core/boundary.ts";
 import { agentId, recordNumber } from "../core/ids.ts";
 import { PromiseGate } from "./promise-gate.ts";
@@ -39,12 +39,12 @@ describe("the promise gate", () => {
     expect(() => gate.durable(recordNumber(4))).toThrow(/stays durable/);
   });
 
-  it("pitfall 1: D3: in any order of pushes and syncs, promises leave in order and none too early", () => {
+  it("pitfall 1: D3: in any order of pushes and syncs, promises leave in order and none too early", async () => {
     const event = fc.oneof(
       fc.record({ kind: fc.constant("push" as const), records: fc.nat(2) }),
       fc.record({ kind: fc.constant("sync" as const), back: fc.nat(3) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 100 }), (events) => {
         let pushed = 0;
         let durable = 0;

@@ -1,5 +1,5 @@
 /** One pulse per pair of agents: when it is sent, and which groups hear of a silent peer. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Hibernation } from "../core/boundary.ts";
 import { agentId, never, type AgentId, type Micros } from "../core/ids.ts";
@@ -44,10 +44,10 @@ describe("D50: pulses", () => {
     expect(pulse.deadline).toBe(100);
   });
 
-  it("synchronise: agents that start at any time send together after two intervals", () => {
+  it("synchronise: agents that start at any time send together after two intervals", async () => {
     const interval = 50;
     const random = fc.array(fc.integer({ min: 0, max: interval - 1 }), { minLength: 2, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(random, (starts) => {
         const agents = starts.map((start) => {
           const { pulse, sleep } = watch();

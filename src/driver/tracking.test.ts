@@ -1,5 +1,5 @@
 /** Progress reports for commands: through a group and its turns, and in `Tracking` alone. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { concatBytes } from "../core/bytes.ts";
 import { canFollow, type DecisionState, type ProgressState } from "../core/decision.ts";
@@ -324,8 +324,8 @@ class LogModel {
 }
 
 describe("D15: with random replacements, retries and delays", () => {
-  test("states come in order and only when true, and in the end every tracked command is decided", () => {
-    fc.assert(
+  test("states come in order and only when true, and in the end every tracked command is decided", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const model = new LogModel();
         const asked = new Set<number>();

@@ -4,7 +4,7 @@
  * lost, while both restart and the sender takes more snapshots.
  */
 import { deepEqual, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { agentId, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
@@ -146,8 +146,8 @@ const step = fc.oneof(
 );
 
 describe("a snapshot between two agents", () => {
-  it("D35, D37: arrives in the end over any network, and equals the sender's", () => {
-    fc.assert(
+  it("D35, D37: arrives in the end over any network, and equals the sender's", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), fc.nat(), (steps, seed) => {
         const pair = new Pair(seed);
         for (const now of steps) {

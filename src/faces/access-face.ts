@@ -104,7 +104,9 @@ export function accessFace(client: GroupClient): AccessFace {
       await change("invite", name, { codeHash }, { ...checkCall(call), requestId: "" });
       return code;
     },
-    signOut: async (name, call) => void (await change("signOutAll", name, {}, checkCall(call))),
+    signOut: async (name, call) => {
+      await change("signOutAll", name, {}, checkCall(call));
+    },
     revoke: async (name, call) => change("grant", name, { role: "none" }, checkCall(call)),
     me: async (call) => table.ask("me", {}, checkRead(call)),
     list: async (call) => table.list(checkRead(call)),

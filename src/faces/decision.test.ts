@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decisionStates, progressStates, type DecisionState, type ProgressState } from "../core/decision.ts";
 import { QuorateError, type ErrorOutcome } from "../core/errors.ts";
@@ -67,7 +67,7 @@ describe("the states of a decision", () => {
 
   test("never go back and never repeat, whatever retries and other agents report", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.constantFrom(...progressStates), { maxLength: 12 }), async (reported) => {
+      fc.property(fc.array(fc.constantFrom(...progressStates), { maxLength: 12 }), async (reported) => {
         const { decision, see, decide } = controlled();
         const early = collect(decision.states());
         for (const state of reported) see(state);

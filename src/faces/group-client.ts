@@ -141,8 +141,7 @@ export class GroupClient {
 
   /** For the action of a gate. Until the result is disposed, a client that closes keeps its leases and tasks, which may guard the action. */
   delayClosing(): Disposable {
-    let end!: () => void;
-    const ended = new Promise<void>((resolve) => (end = resolve));
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const actions = (this.#actions ??= new Set()).add(ended);
     void ended.then(() => actions.delete(ended));
     return { [Symbol.dispose]: end };

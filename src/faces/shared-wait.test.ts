@@ -10,8 +10,7 @@ import { SmallWorld } from "./test-world.ts";
 async function crowd(count: number) {
   const small = new SmallWorld({ gates: new TableMachine(gateParts) });
   const [ann, bob] = [small.join("ann"), small.join("bob")];
-  let finish!: () => void;
-  const action = new Promise<void>((resolve) => (finish = resolve));
+  const { promise: action, resolve: finish } = Promise.withResolvers<void>();
   void gateFace(ann.client, "gates")
     .once("refund", {}, async () => action, { ttlMs: 9000 })
     .catch(() => {});

@@ -28,8 +28,6 @@ export class Siblings {
 
   /** The callers that wait for leases of this state machine, by lease name. */
   linesOf(machine: string): Map<string, LeaseLine> {
-    const lines = this.#lines.get(machine) ?? new Map<string, LeaseLine>();
-    this.#lines.set(machine, lines);
-    return lines;
+    return this.#lines.getOrInsertComputed(machine, () => new Map<string, LeaseLine>());
   }
 }

@@ -10,7 +10,6 @@ import {
 import { type Policy, readPolicy } from "../attestation/policy.ts";
 import { type About, readStatement, type Statement, statementContent } from "../attestation/verdict.ts";
 import { badOption, isList, isRecord, shown } from "../core/arguments.ts";
-import { toHex } from "../core/byte-text.ts";
 import { MalformedError, notDone, QuorateError } from "../core/errors.ts";
 import { checkedJson, type Json } from "../core/json.ts";
 import { decodeText } from "../core/text.ts";
@@ -126,7 +125,7 @@ export function statementFace(client: GroupClient, machine: string): StatementFa
           "Give connect a signingKey; `quorate attest key` makes one.",
         );
       const { signer, proposer: by } = client;
-      const subject = { name: by, sha256: toHex(nodeVerifier(new Map()).hash([signer.publicKey])) };
+      const subject = { name: by, sha256: nodeVerifier(new Map()).hash([signer.publicKey]).toHex() };
       await table.command(
         "addKey",
         { signed: sign({ subject, type: "key", predicate: { by, number: 0 } }, signer) },

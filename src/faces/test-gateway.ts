@@ -205,8 +205,7 @@ export class FakeGateway extends AskingGateway {
   }
 
   #open(nonce: number): void {
-    const number = this.#nonces.get(nonce) ?? this.#index;
-    this.#nonces.set(nonce, number);
+    const number = this.#nonces.getOrInsertComputed(nonce, () => this.#index);
     if (!this.#sessions.has(number)) this.#sessions.set(number, { last: 0, answers: new Map() });
     const body = new Uint8Array(8);
     writeUint53(body, 0, number);

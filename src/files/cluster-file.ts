@@ -1,6 +1,5 @@
 /** Reads and writes `cluster.json`: a cluster's agents and their addresses. All founders have the same file. */
 import { readFileSync } from "node:fs";
-import { toHex } from "../core/byte-text.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { agentId, publicKeyBytes, type AgentId } from "../core/ids.ts";
 import type { Members } from "../core/members.ts";
@@ -62,7 +61,7 @@ export function foundingText(founding: Founding, digest?: Uint8Array): string {
   const sizes = (["replication", "election"] as const).map((phase) =>
     quorumOf(voters.length, quorums, phase),
   );
-  return JSON.stringify([voters.toSorted(), founding.mechanism ?? "raft", sizes, digest && toHex(digest)]);
+  return JSON.stringify([voters.toSorted(), founding.mechanism ?? "raft", sizes, digest && digest.toHex()]);
 }
 
 /** The public keys in the file, by agent. Undefined if there are none. */

@@ -4,7 +4,6 @@ import { equalBytes } from "../core/bytes.ts";
 import { MalformedError } from "../core/errors.ts";
 import { logIndex, type LogIndex } from "../core/ids.ts";
 import { rulesNumberMax } from "../core/rules.ts";
-import { toHex } from "../core/byte-text.ts";
 
 export const clusterIdBytes = 16;
 export const clusterIdPattern: RegExp = /^[0-9a-f]{32}$/;
@@ -14,7 +13,7 @@ export const anyCluster: Uint8Array = new Uint8Array(clusterIdBytes);
 export const ofAnotherCluster = "belongs to another cluster";
 
 export function clusterIdText(cluster: Uint8Array): string {
-  return toHex(cluster);
+  return cluster.toHex();
 }
 
 /** Throws {@link MalformedError}. */
@@ -63,7 +62,7 @@ export function isOfAnotherFounding(cluster: Uint8Array, founding: string): bool
 /** Eight digits that tell clusters apart. Not those of the checksum, which clusters with the same agent names share. */
 export function shortIdOf(cluster: Uint8Array): string {
   const end = clusterIdBytes - (hasChecksum(cluster) ? foundingBytes : 0);
-  return toHex(cluster.subarray(end - 4, end));
+  return cluster.subarray(end - 4, end).toHex();
 }
 
 function hasChecksum(cluster: Uint8Array): boolean {

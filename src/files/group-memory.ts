@@ -6,7 +6,6 @@
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Contradiction } from "../core/boundary.ts";
-import { fromHex, toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
 import type { GroupName, LogIndex } from "../core/ids.ts";
 import type { Checkpoint, LogEnd } from "../log/messages.ts";
@@ -61,7 +60,7 @@ export class GroupMemory {
     return {
       decided: this.#decided.get(group),
       contradiction: this.#stopped.get(group),
-      diverged: own && { index: own.index, digest: fromHex(own.digest) },
+      diverged: own && { index: own.index, digest: Uint8Array.fromHex(own.digest) },
     };
   }
 
@@ -100,7 +99,7 @@ export class GroupMemory {
   /** Undefined: its state no longer differs. */
   noteDiverged(group: GroupName, own: Checkpoint | undefined): void {
     if (own === undefined) this.#diverged.delete(group);
-    else this.#diverged.set(group, { index: own.index, digest: toHex(own.digest) });
+    else this.#diverged.set(group, { index: own.index, digest: own.digest.toHex() });
     writeJsonFile(this.#divergedPath, Object.fromEntries(this.#diverged));
   }
 }
@@ -110,7 +109,8 @@ function readDecided(dataFolder: string): Map<string, LogEnd> {
 }
 
 function readDiverged(dataFolder: string): Map<string, WrittenCheckpoint> {
-  const isSound = (own: WrittenCheckpoint): boolean => hasIndex(own) && typeof own.digest === "string";
+  const isSound = (own: WrittenCheckpoint): boolean =>
+    hasIndex(own) && typeof own.digest === "string" && /^(?:[0-9a-f]{2})*$/.test(own.digest);
   return readOrEmpty(join(dataFolder, divergedFile), isSound);
 }
 

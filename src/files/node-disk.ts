@@ -86,7 +86,7 @@ export class NodeDisk implements Disk {
     this.mayWrite();
     const path = join(this.#path, name);
     if (process.platform === "win32") {
-      // With Node 20, a deleted file keeps its name until it is closed. Until then, that name can be neither deleted nor used.
+      // On some file systems, a deleted file keeps its name until it is closed. Until then, that name can be neither deleted nor used.
       const away = `deleted-${randomUUID()}`;
       this.rename(name, away);
       attempt(() => unlinkSync(join(this.#path, away)));

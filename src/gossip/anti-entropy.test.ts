@@ -1,5 +1,5 @@
 /** Goal: two agents end with the same ledgers, at little cost. Method: two agents, with every message measured. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   agentId,
@@ -102,7 +102,7 @@ const contentsOf = (values: Values): string[] =>
     .toSorted();
 
 describe("two agents in anti-entropy", () => {
-  test("G9: end with the same ledgers, and no datagram is too long", () => {
+  test("G9: end with the same ledgers, and no datagram is too long", async () => {
     const written = fc.record({
       // Few writers or many, also with names of the maximum length.
       writer: fc
@@ -111,7 +111,7 @@ describe("two agents in anti-entropy", () => {
       a: fc.nat(4),
       b: fc.nat(4),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(written, { maxLength: 60 }), (all) => {
         const pair = new Pair();
         for (const { writer, a, b } of all) {

@@ -1,5 +1,5 @@
 /** Goal: all agents prefer the same one of two claims about a member. Method: random pairs and triples of claims. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nextIncarnation, isThere, outranks, type Claim } from "./claims.ts";
 import { aCard, accuse } from "./test-members.ts";
@@ -19,8 +19,8 @@ const claim: fc.Arbitrary<Claim> = fc
 const textOf = ({ kind, generation, incarnation }: Claim): string => `${kind} ${generation} ${incarnation}`;
 
 describe("claims about one member", () => {
-  test("G1: are totally ordered, and their author makes no difference", () => {
-    fc.assert(
+  test("G1: are totally ordered, and their author makes no difference", async () => {
+    await fc.assert(
       fc.property(claim, claim, claim, (a, b, c) => {
         const isSame = textOf(a) === textOf(b);
         expect([outranks(a, b), outranks(b, a)].filter(Boolean)).toHaveLength(isSame ? 0 : 1);

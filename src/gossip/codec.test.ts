@@ -2,7 +2,7 @@
  * Goal: messages arrive as they were sent, with the length that was computed for them, and malformed packets are
  * rejected. Method: random messages of every kind, and random damage.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, MalformedError, type Address } from "../core/index.ts";
 import type { Accusation, Card } from "./claims.ts";
@@ -127,8 +127,8 @@ function decoded(packet: Uint8Array): GossipMessage | undefined {
 describe("a message", () => {
   test.each(Object.entries(byKind))(
     "%s arrives as it was sent",
-    (_, arbitrary: fc.Arbitrary<GossipMessage>) => {
-      fc.assert(
+    async (_, arbitrary: fc.Arbitrary<GossipMessage>) => {
+      await fc.assert(
         fc.property(arbitrary, (one) => {
           expect(decodeGossip(encodeGossip(one))).toEqual(one);
         }),
@@ -137,15 +137,15 @@ describe("a message", () => {
     },
   );
 
-  test("G9: grows by exactly the computed length of each rumour and delta", () => {
+  test("G9: grows by exactly the computed length of each rumour and delta", async () => {
     const empty = encodeGossip({ kind: "news", news: [] }).length;
-    fc.assert(
+    await fc.assert(
       fc.property(news, (all) => {
         const counted = all.reduce((sum, one) => sum + rumourBytes(one), empty);
         expect(encodeGossip({ kind: "news", news: all }).length).toBe(counted);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(few(delta), (deltas) => {
         const around = encodeGossip({ kind: "deltas", deltas: [], wantsReceipt: false }).length;
         const counted = deltas.reduce((sum, one) => sum + deltaBytes(one), around);
@@ -164,9 +164,9 @@ describe("a message", () => {
 });
 
 describe("a damaged packet", () => {
-  test("is rejected, or decodes to a message with the same encoding", () => {
+  test("is rejected, or decodes to a message with the same encoding", async () => {
     const change = fc.record({ at: fc.nat(300), byte: fc.nat(255) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         message,
         fc.array(change, { minLength: 1, maxLength: 3 }),

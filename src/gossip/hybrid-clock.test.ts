@@ -1,5 +1,5 @@
 /** Goal: a write replaces what its writer had read, whatever the clocks say. Method: clocks that the test sets. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits, type Micros } from "../core/index.ts";
 import { HybridClock, stampAt } from "./hybrid-clock.ts";
@@ -8,13 +8,13 @@ const noon = 1_760_000_000_000_000 as Micros;
 const later = (ms: number): Micros => (noon + ms * 1000) as Micros;
 
 describe("a hybrid clock", () => {
-  test("pitfall 67: only gives timestamps above all that it gave or accepted, even if its time is set back", () => {
+  test("pitfall 67: only gives timestamps above all that it gave or accepted, even if its time is set back", async () => {
     const step = fc.record({
       kind: fc.constantFrom("write", "hear"),
       wallMs: fc.integer({ min: -5000, max: 5000 }),
       heardMs: fc.integer({ min: -2 * limits.clockAheadMsMax, max: 2 * limits.clockAheadMsMax }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const clock = new HybridClock();
         let highest = 0;

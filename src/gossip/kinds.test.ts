@@ -2,7 +2,7 @@
  * Goal: agents with the same states read the same value, in whatever order they joined them, and no update is lost.
  * Method: random histories of several agents, next to a model that keeps every update.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { canonicalJson, plainJson, type Json } from "../core/json.ts";
 import {
@@ -91,8 +91,8 @@ function actsModel(): {
 }
 
 describe("G7: joining is commutative, associative and idempotent for", () => {
-  test("counters, which sum up all additions and subtractions", () => {
-    fc.assert(
+  test("counters, which sum up all additions and subtractions", async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         const { states, models } = played(steps, counterKind.lattice, counted, actsModel());
         expectLaws(counterKind, states);
@@ -103,7 +103,7 @@ describe("G7: joining is commutative, associative and idempotent for", () => {
     );
   });
 
-  test("sets, which keep concurrent insertions, and lose only values that the remover had seen", () => {
+  test("sets, which keep concurrent insertions, and lose only values that the remover had seen", async () => {
     interface Model {
       readonly put: Acts;
       readonly gone: Acts;
@@ -111,7 +111,7 @@ describe("G7: joining is commutative, associative and idempotent for", () => {
     const { zero, join, change } = actsModel();
     const goes = (number: number) => (value: Json) => value === Math.abs(number);
     const sorted = (numbers: readonly Json[]): Json[] => numbers.toSorted((a, b) => Number(a) - Number(b));
-    fc.assert(
+    await fc.assert(
       fc.property(history, (steps) => {
         const { states, models } = played<DotSet, Model>(
           steps,
@@ -137,13 +137,13 @@ describe("G7: joining is commutative, associative and idempotent for", () => {
     );
   });
 
-  test("pitfall 67: writes, where the highest timestamp wins, even if one agent used it twice", () => {
+  test("pitfall 67: writes, where the highest timestamp wins, even if one agent used it twice", async () => {
     const stamp = fc.nat(3);
     const write = fc.record(
       { stamp, by: fc.constantFrom("a#1", "b#1"), value: fc.nat(3) },
       { requiredKeys: ["stamp", "by"] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 5 }), (writes) => {
         expectLaws(lastKind, writes);
         const all = writes.reduce((a, b) => lastKind.lattice.join(a, b), lastKind.lattice.zero);
@@ -153,8 +153,8 @@ describe("G7: joining is commutative, associative and idempotent for", () => {
     );
   });
 
-  test("numbers, where the highest wins, also if it is negative", () => {
-    fc.assert(
+  test("numbers, where the highest wins, also if it is negative", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer(), { minLength: 1, maxLength: 5 }), (numbers) => {
         expectLaws(maximumKind, numbers);
         expect(numbers.reduce<number | null>((a, b) => maximumKind.lattice.join(a, b), null)).toBe(

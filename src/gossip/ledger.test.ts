@@ -2,7 +2,7 @@
  * Goal: a copy always equals the ledger at some version (G6). Method: a random writer, all of whose versions are
  * recorded, and copies that get deltas from it and from each other in any order, some never and some twice.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, encodeText } from "../core/index.ts";
 import { Ledger, type Delta } from "./ledger.ts";
@@ -47,8 +47,8 @@ function applyChecked(copy: Ledger, delta: Delta): void {
 }
 
 describe("G6: a copy", () => {
-  test("equals the ledger at some version after each delta, in whatever order they arrive", () => {
-    fc.assert(
+  test("equals the ledger at some version after each delta, in whatever order they arrive", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const ledgers = [0, 1, 2].map(() => new Ledger(writer, 1));
         const own = ledgers[0]!;

@@ -1,6 +1,6 @@
 /** Goal: the roster is correct, also with a shared name table. Method: random changes, next to plain maps. */
 import { deepEqual, equal } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Prng } from "../core/index.ts";
 import { isThere, type MemberState } from "./claims.ts";
@@ -14,13 +14,13 @@ const state = (name: string, kind: MemberState["kind"]): MemberState => {
 };
 
 describe("a roster", () => {
-  test("has the last state of each member, also if agents with other members share the name table", () => {
+  test("has the last state of each member, also if agents with other members share the name table", async () => {
     const change = fc.record({
       roster: fc.nat(1),
       name: fc.constantFrom("a", "b", "c", "d", "e"),
       kind: fc.constantFrom("alive", "suspect", "dead", "left", "forgotten"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 60 }), (changes) => {
         const names = new Names();
         const pairs = [0, 1].map(() => ({

@@ -1,6 +1,6 @@
 /** Goal: an agent's view of its peers depends only on the claims it heard. Method: given claims, in random orders. */
 import { equal } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { agentId, createOutbox, Prng, type Address } from "../core/index.ts";
 import { cardOf, compareIncarnations, outranks, type Card, type Claim } from "./claims.ts";
@@ -78,7 +78,7 @@ class Table extends Sender {
 }
 
 describe("claims about peers", () => {
-  test("G1: lead to the same result in every order, and if repeated", () => {
+  test("G1: lead to the same result in every order, and if repeated", async () => {
     const claim = fc
       .record({
         generation: fc.integer({ min: 1, max: 2 }),
@@ -95,7 +95,7 @@ describe("claims about peers", () => {
         });
         return kind === "alive" ? card : accuse(card, kind, by);
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(claim, { maxLength: 12 }), fc.nat(), (claims, seed) => {
         const random = new Prng(seed);
         const views = [claims, random.shuffled([...claims, ...claims])].map((heard) => {

@@ -1,6 +1,6 @@
 /** Goal: every rumour is sent, none forever. Method: small examples, and random queues checked against the rules. */
 import { equal, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { emptyBytes } from "../core/index.ts";
 import type { Rumour } from "./messages.ts";
@@ -49,13 +49,13 @@ describe("the retransmit queue", () => {
     expect(topicsOf(rumours.take(100, 5))).toEqual(["d", "b", "a"]);
   });
 
-  test("G10: gives each rumour exactly the allowed number of times", () => {
+  test("G10: gives each rumour exactly the allowed number of times", async () => {
     const step = fc.record({
       subject: fc.nat(9),
       byteLength: fc.integer({ min: 1, max: 60 }),
       takes: fc.nat(3),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 6 }), (steps, sendsMax) => {
         const rumours = new RetransmitQueue();
         const told = new Map<Rumour, number>();

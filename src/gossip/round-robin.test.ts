@@ -1,5 +1,5 @@
 /** Goal: each number has a turn in every round, in an unpredictable order. Method: random sizes, also changing ones. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Prng } from "../core/index.ts";
 import { RoundRobin } from "./round-robin.ts";
@@ -7,8 +7,8 @@ import { RoundRobin } from "./round-robin.ts";
 const seed = fc.nat();
 
 describe("a round", () => {
-  test("pitfall 61: is a permutation, so that between two turns of a number there are at most 2n − 2 others", () => {
-    fc.assert(
+  test("pitfall 61: is a permutation, so that between two turns of a number there are at most 2n − 2 others", async () => {
+    await fc.assert(
       fc.property(seed, fc.integer({ min: 1, max: 200 }), (start, size) => {
         const [rounds, random] = [new RoundRobin(), new Prng(start)];
         for (let round = 0; round < 3; round++) {
@@ -21,8 +21,8 @@ describe("a round", () => {
     );
   });
 
-  test("includes numbers added during the previous one, and no removed ones", () => {
-    fc.assert(
+  test("includes numbers added during the previous one, and no removed ones", async () => {
+    await fc.assert(
       fc.property(
         seed,
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 20 }),

@@ -2,7 +2,7 @@
  * Goal: whatever agents write, withdraw, forget and copy over several days, all read the last write, and no part of a
  * sum is lost (G7, G8). Method: random histories of three agents, next to a plain model.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, type Json } from "../core/index.ts";
 import type { ValueChange } from "./operations.ts";
@@ -82,8 +82,8 @@ function readings(agents: ValueAgents<Name>, among: readonly Name[]): (Json | un
 }
 
 describe("G7, G8: three agents", () => {
-  test("read the same once they have exchanged everything, and still do days later", () => {
-    fc.assert(
+  test("read the same once they have exchanged everything, and still do days later", async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         const { agents, last, sum } = played(steps);
         const [k, l, n, s] = readings(agents, names);
@@ -95,8 +95,8 @@ describe("G7, G8: three agents", () => {
     );
   });
 
-  test("lose only values that no other agent has written when one leaves for good, and no old value returns", () => {
-    fc.assert(
+  test("lose only values that no other agent has written when one leaves for good, and no old value returns", async () => {
+    await fc.assert(
       fc.property(history, fc.boolean(), (steps, isLate) => {
         const { agents, last } = played(steps);
         const before = readings(agents, names);

@@ -1,5 +1,5 @@
 /** Goal: two agents find exactly the differences between their versions. Method: trees of random versions. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { agentId } from "../core/index.ts";
 import type { Version } from "./ledger.ts";
@@ -30,8 +30,8 @@ function differing(a: VersionTree, b: VersionTree, node = 0): number[] {
   return isLeaf(node) ? [node] : childrenOf(node).flatMap((child) => differing(a, b, child));
 }
 
-test("comparing hashes from the root down finds every leaf with different versions, and no other", () => {
-  fc.assert(
+test("comparing hashes from the root down finds every leaf with different versions, and no other", async () => {
+  await fc.assert(
     fc.property(versions, versions, (a, b) => {
       const textOf = ({ writer, generation, through, floor }: Version): string =>
         [writer, generation, through, floor].join(" ");
@@ -48,8 +48,8 @@ test("comparing hashes from the root down finds every leaf with different versio
   );
 });
 
-test("the order of additions does not matter, and removed versions leave no trace", () => {
-  fc.assert(
+test("the order of additions does not matter, and removed versions leave no trace", async () => {
+  await fc.assert(
     fc.property(versions, (all) => {
       const tree = treeOf(all);
       expect(tree.hash).toBe(treeOf(all.toReversed()).hash);

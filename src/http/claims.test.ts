@@ -43,8 +43,7 @@ async function heard(url: string, body: unknown, count: number): Promise<readonl
 
 /** The next stream's pause before its first renewal lasts until the test calls the result. */
 function holdRenewal(): () => void {
-  let renew!: () => void;
-  const due = new Promise<void>((resolve) => (renew = resolve));
+  const { promise: due, resolve: renew } = Promise.withResolvers<void>();
   spyOnSleep().mockReturnValueOnce(due);
   return renew;
 }

@@ -10,8 +10,9 @@ export function serveHttp(): HttpEntry {
   // A replica in a database has a new agent each time it becomes active.
   const servers = new WeakMap<AgentRuntime, Promise<ReturnType<typeof httpServer>>>();
   return (socket, visitor, agent) => {
-    const server = servers.get(agent) ?? import("./server.ts").then((module) => module.httpServer(agent));
-    servers.set(agent, server);
+    const server = servers.getOrInsertComputed(agent, () =>
+      import("./server.ts").then((module) => module.httpServer(agent)),
+    );
     server.then(
       (take) => take(socket, visitor),
       (error: NodeJS.ErrnoException) => {

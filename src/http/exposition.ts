@@ -97,8 +97,7 @@ export class Exposition {
 
   #add(metric: MetricName, name: string, value: number, labels: Labels): void {
     const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`);
-    const samples = this.#samples.get(metric) ?? [];
-    this.#samples.set(metric, samples);
+    const samples = this.#samples.getOrInsertComputed(metric, () => []);
     samples.push(`${name}${pairs.length === 0 ? "" : `{${pairs.join()}}`} ${value}\n`);
   }
 

@@ -5,7 +5,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
@@ -44,7 +44,7 @@ async function faultOf(request: string): Promise<string | undefined> {
 
 test("every request gets an answer that a program can read", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(anyRequest(routes), { minLength: 40, maxLength: 40 }), async (requests) => {
+    fc.property(fc.array(anyRequest(routes), { minLength: 40, maxLength: 40 }), async (requests) => {
       const faults = await Promise.all(requests.map(faultOf));
       expect(faults.filter((fault) => fault !== undefined)).toEqual([]);
     }),
@@ -63,7 +63,7 @@ test("clients that disconnect midway leak no memory", async () => {
       text.replace("\r\n", "\r\nAccept: text/event-stream\r\n"),
     );
     const cut = fc.tuple(request, fc.nat(600), fc.nat(10));
-    for (const [text, length, leavesAfterMs] of fc.sample(cut, { numRuns: count, seed: 1 }))
+    for (const [text, length, leavesAfterMs] of await fc.sample(cut, { numRuns: count, seed: 1 }))
       await rawRequest(port, text.slice(0, length), leavesAfterMs);
   };
   await breakOff(100);

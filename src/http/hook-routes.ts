@@ -36,8 +36,7 @@ export const hookRoutes: readonly Route[] = [
       const status = groupOfAgent().hub.status();
       if (status !== undefined && !takesPart(status))
         throw notDone("NOT_READY", `${agent.id} is not a member of its group.`, "Ask another agent.");
-      const hooks = hooksOf.get(agent) ?? new Hooks();
-      hooksOf.set(agent, hooks);
+      const hooks = hooksOf.getOrInsertComputed(agent, () => new Hooks());
       return hooks.answer({
         event: body,
         kind: agentId(path.kind),

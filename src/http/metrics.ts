@@ -108,8 +108,7 @@ function lagsOf({ last, peers, standings = [] }: GroupStatus): readonly (readonl
 
 /** A group need not have these machines. */
 async function addState(to: Exposition, hub: GroupHub, nowMs: number): Promise<void> {
-  const found = tallies.get(hub) ?? new Tallies(hub);
-  tallies.set(hub, found);
+  const found = tallies.getOrInsertComputed(hub, () => new Tallies(hub));
   const [tallied] = await Promise.all([found.count(nowMs), addFills(to, hub)]);
   for (const [name, count, machine] of tallied) to.add(name, count, labelsOf(hub, machine));
   for (const machine of statesOf(hub, "queues")) await addQueues(to, hub, machine, nowMs);

@@ -82,11 +82,10 @@ export const overviewRoute: Route = route({
     const me = await log.access.me({ at: "local" });
     const objection = whyDenied(me, { role: "read", names: [] });
     if (objection !== undefined) throw deniedError(objection);
-    const shared = byHub.get(hub) ?? {
+    const shared = byHub.getOrInsertComputed(hub, () => ({
       rows: new CachedWork<OverviewRows>(),
       health: new CachedWork<HealthReport>(),
-    };
-    byHub.set(hub, shared);
+    }));
     // Not awaited: a member that hangs must not delay the response.
     shared.health.get(async () => healthOf(agent, log.name), 0).catch(() => {});
     const all = await shared.rows.get(async () => rowsIn(groupOfAgent()), hub.appliedIndex);

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
 import { until } from "../../test/support/runtime.ts";
 import { GroupHub } from "../agent/group-hub.ts";
-import { toHex } from "../core/byte-text.ts";
 import { agentId, logIndex } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
 import { clientIds } from "../state/access.ts";
@@ -148,7 +147,7 @@ test("requests for approval that wait already have the id 0, so a client that re
   const ask = async (name: string): Promise<unknown> =>
     agent.ask("POST", `/v1/gates/${name}/begin`, { args: 1, approvers: ["ann"] });
   for (const name of ["one", "two"]) await ask(name);
-  const zero = `0-${toHex(agent.runtime.cluster).slice(-8)}`;
+  const zero = `0-${agent.runtime.cluster.toHex().slice(-8)}`;
   for (const after of [undefined, "0", zero])
     expect(await events("/v1/gates", 2, after)).toMatchObject([
       { id: zero, data: { name: "one", index: 0 } },

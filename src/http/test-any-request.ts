@@ -1,5 +1,5 @@
 /** Random requests, made from the table of routes: some fit it, some nearly, some not at all. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { GenericSchema } from "valibot";
 
 import type { Json } from "../core/json.ts";

@@ -16,7 +16,7 @@ export function rawRequest(
     const pieces: Buffer[] = [];
     const socket = connect(port, "127.0.0.1", () => socket.write(bytes));
     const timer = setTimeout(() => socket.destroy(), leavesAfterMs);
-    socket.on("data", (piece) => pieces.push(piece));
+    socket.on("data", (piece: Buffer) => pieces.push(piece));
     // Only the bytes received before an error matter.
     socket.on("error", () => {});
     socket.on("close", () => {

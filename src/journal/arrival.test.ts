@@ -2,7 +2,7 @@
  * Goal: an arriving snapshot becomes the same file that the sender has, for any order and repetition of its pieces and any
  * number of restarts; nothing else ever becomes a snapshot. Method: two test stages, one of which has the snapshot.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { equalBytes } from "../core/bytes.ts";
 import { crc32 } from "../core/checksum.ts";
@@ -25,8 +25,8 @@ function senderWith(content: Uint8Array): { snapshot: FiledSnapshot; reader: Sna
 const { snapshot, reader } = senderWith(bytes);
 
 describe("an arriving snapshot", () => {
-  it("equals the sender's, whatever the order and repetition of its pieces", () => {
-    fc.assert(
+  it("equals the sender's, whatever the order and repetition of its pieces", async () => {
+    await fc.assert(
       fc.property(
         fc.shuffledSubarray([...allPieces(snapshot), ...allPieces(snapshot)], { minLength: 18 }),
         (numbers) => {

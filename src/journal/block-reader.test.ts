@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { blocksOf, filler, JournalStage } from "../../test/support/journal.ts";
 
@@ -78,13 +78,13 @@ describe("reading records back", () => {
     expect(String.fromCharCode(...record!.bytes)).toBe("first");
   });
 
-  it("J17: agrees with recovery, before and after a restart", () => {
+  it("J17: agrees with recovery, before and after a restart", async () => {
     const append = fc.record({
       group: fc.constantFrom("a", "b"),
       bytes: fc.constantFrom(0, 20, 2000),
       flush: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(append, { minLength: 1, maxLength: 60 }), fc.nat(20), (appends, released) => {
         const stage = new JournalStage().open();
         for (const [at, { group, bytes, flush }] of appends.entries()) {

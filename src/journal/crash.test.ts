@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { blocksOf, expectPromisesKept, filler, JournalStage } from "../../test/support/journal.ts";
 import { QuorateError } from "../core/errors.ts";
@@ -224,8 +224,8 @@ describe("random histories", () => {
     },
   );
 
-  it("J1, J3, J12, J28: keep every record reported durable, in order, once, and no others", () => {
-    fc.assert(
+  it("J1, J3, J12, J28: keep every record reported durable, in order, once, and no others", async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { minLength: 10, maxLength: 120 }),
         fc.nat(1_000_000),

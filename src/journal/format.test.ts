@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { crc32 } from "../core/checksum.ts";
 import { MalformedError } from "../core/errors.ts";
@@ -47,8 +47,8 @@ describe("names", () => {
     expect(temporaryFileName(31)).toBe("journal-0000001f.temporary");
   });
 
-  it("can be parsed, and other files' names are ignored", () => {
-    fc.assert(
+  it("can be parsed, and other files' names are ignored", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 0xffff_ffff }), (number) => {
         expect(segmentNumberOf(segmentFileName(number))).toBe(number);
         expect(segmentNumberOf(temporaryFileName(number))).toBeUndefined();
@@ -96,8 +96,8 @@ describe("labels", () => {
 });
 
 describe("checksums", () => {
-  it("J5: start differently for any two segments of a journal", () => {
-    fc.assert(
+  it("J5: start differently for any two segments of a journal", async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 16, maxLength: 16 }),
         fc.integer({ min: 1, max: 0xffff_ffff }),
@@ -117,8 +117,8 @@ describe("checksums", () => {
     expect(examineBlock(bytes, 0, 3, segmentSeed(other, 3, crc32), crc32)).toEqual({ kind: "broken" });
   });
 
-  it("pitfall 25: J5: a block is invalid in any other segment, both by its header and by its checksum", () => {
-    fc.assert(
+  it("pitfall 25: J5: a block is invalid in any other segment, both by its header and by its checksum", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 50 }), { minLength: 1, maxLength: 5 }),
         fc.integer({ min: 1, max: 0xffff_ffff }),
@@ -165,8 +165,8 @@ describe("the contents of a block", () => {
   const groups = ["a", "b", "a-long-group-name.0123456789"].map((name) => new JournalGroup(groupName(name)));
   const append = fc.record({ group: fc.nat(groups.length - 1), copied: fc.boolean(), record: text });
 
-  it("are the same after encoding and decoding", () => {
-    fc.assert(
+  it("are the same after encoding and decoding", async () => {
+    await fc.assert(
       fc.property(
         fc.array(append, { minLength: 1, maxLength: 40 }),
         fc.boolean(),

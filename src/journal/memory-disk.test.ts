@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { journalId } from "../../test/support/journal.ts";
 import { equalBytes } from "../core/bytes.ts";
@@ -9,13 +9,13 @@ import { Journal } from "./journal.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 
 describe("a disk in memory", () => {
-  it("returns what was written, zeros in gaps, and nothing past the end", () => {
+  it("returns what was written, zeros in gaps, and nothing past the end", async () => {
     const write = fc.record({
       at: fc.nat(200_000),
       bytes: fc.uint8Array({ maxLength: 2000 }),
       zeros: fc.nat(70_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 12 }), (writes) => {
         const file = new MemoryDisk({ soon: () => undefined }).open("x", "create");
         const model = new Uint8Array(400_000);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { RunIndex, type RunPlace } from "./run-index.ts";
 import { Segment } from "./segment.ts";
@@ -96,7 +96,7 @@ describe("the index of a group's records", () => {
     expect(drawn(index, 1)).toBe("2:201-201");
   });
 
-  it("J12: agrees with a plain table for random operations", () => {
+  it("J12: agrees with a plain table for random operations", async () => {
     const step = fc.oneof(
       fc.record({
         kind: fc.constant("place" as const),
@@ -105,7 +105,7 @@ describe("the index of a group's records", () => {
       }),
       fc.record({ kind: fc.constant("drop" as const), at: fc.nat(30), length: fc.constant(0) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const index = new RunIndex();
         const segments: Segment[] = [];

@@ -2,7 +2,7 @@
  * Goal: a snapshot that is reported as stored stays complete and readable, and no other bytes are mistaken for it. Method:
  * examples on a disk that loses unsynced data, fills up, fails and corrupts data.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { AssertionError } from "../core/assert.ts";
 import { MalformedError } from "../core/errors.ts";
@@ -54,8 +54,8 @@ class WatchedDisk extends MemoryDisk {
 }
 
 describe("a snapshot that is taken", () => {
-  it("J22: survives a crash with the same bytes, whatever the parts of its source", () => {
-    fc.assert(
+  it("J22: survives a crash with the same bytes, whatever the parts of its source", async () => {
+    await fc.assert(
       fc.property(fc.nat(5 * pieceBytes), fc.nat(), (byteLength, seed) => {
         const stage = new SnapshotStage({ seed });
         const bytes = stateBytes(seed, byteLength);
@@ -372,8 +372,8 @@ describe("damage", () => {
 });
 
 describe("names", () => {
-  it("identify the snapshot, and those of other files are ignored", () => {
-    fc.assert(
+  it("identify the snapshot, and those of other files are ignored", async () => {
+    await fc.assert(
       fc.property(
         fc.stringMatching(/^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$/),
         fc.nat(Number.MAX_SAFE_INTEGER),

@@ -1,5 +1,5 @@
 /** Messages and records survive encoding and decoding, and all other bytes are rejected. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   ByteWriter,
@@ -45,16 +45,16 @@ function reencoded(input: Uint8Array, work: () => Uint8Array): Uint8Array {
 }
 
 describe("encoding and decoding", () => {
-  test("every message", () => {
-    fc.assert(
+  test("every message", async () => {
+    await fc.assert(
       fc.property(word, (message) => {
         expect(decoded(encoded(message))).toEqual(message);
       }),
     );
   });
 
-  test("every record", () => {
-    fc.assert(
+  test("every record", async () => {
+    await fc.assert(
       fc.property(record, (one) => {
         expect(logCodec.decodeRecord(flat(logCodec.encodeRecord(one)))).toEqual(one);
       }),
@@ -90,8 +90,8 @@ describe("encoding and decoding", () => {
 });
 
 describe("invalid bytes", () => {
-  test("truncated bytes, or extra ones at the end, are malformed", () => {
-    fc.assert(
+  test("truncated bytes, or extra ones at the end, are malformed", async () => {
+    await fc.assert(
       fc.property(word, (message) => {
         const { head, tail } = encoded(message);
         expect(() => decoded({ head: head.subarray(0, -1), tail })).toThrow(MalformedError);
@@ -101,8 +101,8 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("a message or record with a changed byte is malformed, or encodes to the same bytes", () => {
-    fc.assert(
+  test("a message or record with a changed byte is malformed, or encodes to the same bytes", async () => {
+    await fc.assert(
       fc.property(word, record, fc.nat(), fc.integer({ min: 1, max: 255 }), (message, one, at, bits) => {
         const bent = (bytes: Uint8Array): Uint8Array =>
           bytes.with(at % bytes.length, bytes[at % bytes.length]! ^ bits);
@@ -118,8 +118,8 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("random bytes give a message that encodes to the same bytes, or are malformed", () => {
-    fc.assert(
+  test("random bytes give a message that encodes to the same bytes, or are malformed", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.uint8Array({ maxLength: 10 }), (head, tail) => {
         const input = concatBytes([head, tail]);
         const again = reencoded(input, () => flat(encoded(decoded({ head, tail: [tail] }))));
@@ -129,8 +129,8 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("random bytes give a record that encodes to the same bytes, or are malformed", () => {
-    fc.assert(
+  test("random bytes give a record that encodes to the same bytes, or are malformed", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         const again = reencoded(bytes, () => flat(logCodec.encodeRecord(logCodec.decodeRecord(bytes))));
         expect(again).toEqual(bytes);
@@ -139,8 +139,8 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("a checksum detects a flipped bit in an entry", () => {
-    fc.assert(
+  test("a checksum detects a flipped bit in an entry", async () => {
+    await fc.assert(
       fc.property(run, fc.nat(), fc.nat(7), (one, position, bit) => {
         const bytes = one.bytes.slice();
         bytes[position % bytes.byteLength]! ^= 1 << bit;
@@ -334,8 +334,8 @@ describe("R22: with a peer of the first version", () => {
     { kind: "notReady", agents: ["a" as AgentId] },
   ];
 
-  test("every supported message decodes, and a second round trip changes nothing", () => {
-    fc.assert(
+  test("every supported message decodes, and a second round trip changes nothing", async () => {
+    await fc.assert(
       fc.property(word, (message) => {
         const arrived = said(message);
         expect(arrived && said(arrived)).toEqual(arrived);

@@ -3,7 +3,7 @@
  * compactions. Method: examples, and random runs that are compared with a plain list.
  */
 import { equal } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, membersOf, type LogIndex, type Members } from "../core/index.ts";
 import { Configurations } from "./configurations.ts";
@@ -55,12 +55,12 @@ describe("the configurations of a log", () => {
     expect(() => configurations.add(at(5), group("c"))).toThrow("in log order");
   });
 
-  test("a plain list gives the same results", () => {
+  test("a plain list gives the same results", async () => {
     const step = fc.record({
       kind: fc.constantFrom("add", "truncate", "startAt"),
       distance: fc.integer({ min: 0, max: 6 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const founding = group("a0");
         const configurations = new Configurations(founding);

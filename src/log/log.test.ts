@@ -1,6 +1,6 @@
 /** The index of the log: terms, entries in memory, records, durability. Random runs are compared with plain arrays. */
 import { equal } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   AssertionError,
@@ -329,7 +329,7 @@ class PlainLog {
   }
 }
 
-test("R17, R30: gives the same results as plain arrays after any operations", () => {
+test("R17, R30: gives the same results as plain arrays after any operations", async () => {
   const part = fc.double({ min: 0, max: 1, noNaN: true });
   const steps = fc.array(
     fc.oneof(
@@ -345,7 +345,7 @@ test("R17, R30: gives the same results as plain arrays after any operations", ()
     ),
     { maxLength: 40 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (script) => {
       const log = new Log(1);
       const plain = new PlainLog();

@@ -1,5 +1,5 @@
 /** Arbitrary messages and records of the log, for tests of its codec. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   concatBytes,
   encodeCommand,

@@ -31,8 +31,7 @@ export class Chats<Runner extends { close(): Promise<void> }> {
   runnerFor(meta: Readonly<Record<string, unknown>> = {}): Runner {
     const { sessionId, "codex/connectionLease": lease } = meta;
     const id = typeof sessionId === "string" ? sessionId : undefined;
-    const runner = this.#runners.get(id) ?? this.#create(id);
-    this.#runners.set(id, runner);
+    const runner = this.#runners.getOrInsertComputed(id, () => this.#create(id));
     if (typeof lease === "string") this.#byLease.set(lease, runner);
     return runner;
   }

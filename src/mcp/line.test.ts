@@ -68,8 +68,7 @@ test("a place keeps nothing of the calls that have ended", async () => {
 
 test("an error between two calls goes to the next one", async () => {
   const line = new Line<Lease>();
-  let fail!: (error: Error) => void;
-  const granted = new Promise<Lease>((_resolve, reject) => (fail = reject));
+  const { promise: granted, reject: fail } = Promise.withResolvers<Lease>();
   const call = async () =>
     line.wait("merge", () => granted, { waitMs: 1, cancelled: new AbortController().signal });
   await call();

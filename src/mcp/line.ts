@@ -31,8 +31,7 @@ export class Line<Held extends Lease> {
     const place = this.#places.get(key) ?? this.#join(key, acquire);
     clearTimeout(place.timer);
     // No `Promise.race` with the grant: that promise would keep something of every call.
-    let end!: (granted: Promise<Held> | undefined) => void;
-    const outcome = new Promise<Held | undefined>((resolve) => (end = resolve));
+    const { promise: outcome, resolve: end } = Promise.withResolvers<Held | undefined>();
     const giveUp = (): void => end(undefined);
     const wake = (): void => end(place.granted);
     place.calls.add(wake);

@@ -1,5 +1,5 @@
 import { equal } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Refusal } from "../core/boundary.ts";
 import { concatBytes } from "../core/bytes.ts";
@@ -197,8 +197,8 @@ describe("what is malformed is refused", () => {
     ["hello", (head) => decodeHello(head)],
   ];
 
-  test.each(decoders)("random bytes for %s give a value or a refusal, nothing else", (_name, read) => {
-    fc.assert(
+  test.each(decoders)("random bytes for %s give a value or a refusal, nothing else", async (_name, read) => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (head) => {
         equal(
           outcomeOf(() => read(head)),

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
 import { connect, createServer } from "node:tls";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { TestKeys } from "../../test/support/keys.ts";
 import { pause, socketPair, until } from "../../test/support/runtime.ts";
@@ -406,7 +406,7 @@ describe("a connection", () => {
 
   test("whatever bytes arrive, it takes whole frames or closes, and nothing is thrown", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.oneof(fc.uint8Array({ maxLength: 60 }), fc.constant(small(3).parts[0] as Uint8Array)), {
           minLength: 1,
           maxLength: 6,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { concatBytes } from "../core/bytes.ts";
 import { MalformedError } from "../core/errors.ts";
@@ -58,8 +58,8 @@ function readUntilRefused(pieces: readonly Uint8Array[]): Frame[] {
 }
 
 describe("the frame reader", () => {
-  test("finds the same frames however they were fragmented", () => {
-    fc.assert(
+  test("finds the same frames however they were fragmented", async () => {
+    await fc.assert(
       fc.property(frames, fc.array(fc.nat(), { maxLength: 30 }), (samples, cuts) => {
         const found = readAll(fragments(encodeAll(samples), cuts));
         expect(found.map((frame) => ({ ...frame }))).toEqual(samples);
@@ -121,8 +121,8 @@ describe("the frame reader", () => {
     expect(() => reader.push(Uint8Array.of(0, 0), take)).toThrow("longer than 1000 bytes");
   });
 
-  test("random bytes are refused or wait for more, and nothing else ever happens", () => {
-    fc.assert(
+  test("random bytes are refused or wait for more, and nothing else ever happens", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 400 }), { maxLength: 5 }), (pieces) => {
         expect(readUntilRefused(pieces)).toEqual([]);
       }),
@@ -130,13 +130,13 @@ describe("the frame reader", () => {
     );
   });
 
-  test("a valid stream with some bytes changed gives a prefix of its frames, then a refusal or nothing", () => {
+  test("a valid stream with some bytes changed gives a prefix of its frames, then a refusal or nothing", async () => {
     const samples = frames.filter((list) => list.length > 0);
     const changes = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), {
       minLength: 1,
       maxLength: 3,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(samples, changes, fc.array(fc.nat(), { maxLength: 8 }), (list, flips, cuts) => {
         const bytes = encodeAll(list);
         for (const [place, mask] of flips) {

@@ -5,7 +5,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { fromHex } from "../core/byte-text.ts";
 import { MalformedError } from "../core/errors.ts";
 import type { Address, AgentId } from "../core/ids.ts";
 import { encodeText } from "../core/text.ts";
@@ -97,10 +96,10 @@ const golden = readVectors(file);
 test.each(messages.map((message) => [message.kind, message] as const))("%s", (kind, message) => {
   const [digits = ""] = golden.get(kind) ?? [];
   expect(hex(encodeGossip(message))).toBe(digits);
-  expect(decodeGossip(fromHex(digits))).toEqual(message);
+  expect(decodeGossip(Uint8Array.fromHex(digits))).toEqual(message);
   // A missing or a trailing byte is malformed.
-  expect(() => decodeGossip(fromHex(digits.slice(0, -2)))).toThrow(MalformedError);
-  expect(() => decodeGossip(fromHex(`${digits}00`))).toThrow(MalformedError);
+  expect(() => decodeGossip(Uint8Array.fromHex(digits.slice(0, -2)))).toThrow(MalformedError);
+  expect(() => decodeGossip(Uint8Array.fromHex(`${digits}00`))).toThrow(MalformedError);
 });
 
 test("every message has a vector, and a row in docs/wire.md", () => {

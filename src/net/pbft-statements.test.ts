@@ -6,7 +6,7 @@
 import { createHash, createPrivateKey, createPublicKey, sign, verify } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { concatBytes, type AgentId, type GroupName } from "../core/index.ts";
 import { groupDigest, statement, statementKinds, type StatementKind } from "../pbft/statements.ts";
@@ -77,11 +77,11 @@ describe("what is signed", () => {
     expect(verify(undefined, signed, createPublicKey(keys[0]!.key), signature)).toBe(true);
   });
 
-  test("B9: differs if kind, group, view, number or digest differ", () => {
+  test("B9: differs if kind, group, view, number or digest differ", async () => {
     const number = fc.oneof(fc.integer({ min: 0, max: 3 }), fc.maxSafeNat());
     const bytes = fc.uint8Array({ minLength: 32, maxLength: 32 });
     const parts = fc.tuple(bytes, fc.constantFrom(...kinds), number, number, bytes);
-    fc.assert(
+    await fc.assert(
       fc.property(parts, parts, fc.nat({ max: 31 }), (one, other, mixed) => {
         // Some fields may be equal by chance.
         const second = one.map((part, at) => ((mixed >> at) & 1 ? part : other[at])) as typeof one;

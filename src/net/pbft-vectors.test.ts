@@ -6,7 +6,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
 import { concatBytes } from "../core/bytes.ts";
-import { fromHex } from "../core/byte-text.ts";
 import { MalformedError } from "../core/errors.ts";
 import type { Sequence, Term } from "../core/ids.ts";
 import { wireVersionMax } from "../core/wire-version.ts";
@@ -94,7 +93,7 @@ test.each(messages.map((message) => [message.kind, message] as const))("%s", (ki
   const [head = "", tail = ""] = golden.get(kind) ?? [];
   expect(bytesOf(message)).toEqual([head, tail]);
   const decode = (digits: string): object =>
-    pbftCodec.decodeMessage(fromHex(digits), fromHex(tail), wireVersionMax);
+    pbftCodec.decodeMessage(Uint8Array.fromHex(digits), Uint8Array.fromHex(tail), wireVersionMax);
   expect(decode(head)).toEqual(message);
   // A missing or a trailing byte is malformed.
   expect(() => decode(head.slice(0, -2))).toThrow(MalformedError);
@@ -113,7 +112,7 @@ test("every message has a vector, and a row in docs/wire.md", () => {
     name,
     Number(kind),
   ]);
-  expect(rows).toEqual(messages.map((message) => [message.kind, fromHex(bytesOf(message)[0])[0]]));
+  expect(rows).toEqual(messages.map((message) => [message.kind, Uint8Array.fromHex(bytesOf(message)[0])[0]]));
 });
 
 afterAll(() => {

@@ -114,14 +114,13 @@ export class PeerLocator {
   #note(peer: AgentId, at: HostPort): void {
     const address = formatAddress(at);
     if (this.#isClosed || address === this.#options.network.addressOf(peer)) return;
-    const search = this.#searches.get(peer) ?? {
+    const search = this.#searches.getOrInsertComputed(peer, () => ({
       places: new Map<string, HostPort>(),
       backOff: new BackOff(retryMs.min, retryMs.max),
       isUnderWay: false,
       retry: undefined,
       complaint: "",
-    };
-    this.#searches.set(peer, search);
+    }));
     // The newest report goes last; the oldest is evicted.
     search.places.delete(address);
     search.places.set(address, at);

@@ -1,5 +1,5 @@
 import { connect, createServer, type Socket } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { FakeAgent, testCluster } from "../../test/support/fake-agent.ts";
 import { failure, freePort, pause, until } from "../../test/support/runtime.ts";
@@ -48,7 +48,7 @@ async function stranger(
   let closed = false;
   socket.on("error", () => {});
   socket.on("close", () => (closed = true));
-  socket.on("data", (bytes) => reader.push(bytes, (frame) => frames.push(frame) > 0));
+  socket.on("data", (bytes: Buffer) => reader.push(bytes, (frame) => frames.push(frame) > 0));
   await new Promise((resolve) => {
     socket.once("connect", resolve);
   });
@@ -396,7 +396,7 @@ describe("whatever a stranger sends", () => {
     const [one, other] = await linked();
     const valid = concatBytes(encodeFrame("hello", "", encodeHello({ ...hello, role: "client" })).parts);
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uint8Array({ maxLength: 300 }),
         fc.boolean(),
         fc.nat({ max: valid.byteLength - 1 }),

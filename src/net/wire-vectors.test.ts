@@ -11,7 +11,6 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { present } from "../core/assert.ts";
 import { concatBytes } from "../core/bytes.ts";
-import { fromHex } from "../core/byte-text.ts";
 import { MalformedError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { wireVersionMax, type WireVersion } from "../core/wire-version.ts";
@@ -81,7 +80,7 @@ function meaningOf(message: Message): unknown {
 }
 
 function read({ head, tail }: Pick<Vector, "head" | "tail">, version: WireVersion = wireVersionMax): Message {
-  return codec.decodeMessage(fromHex(head), fromHex(tail), version) as Message;
+  return codec.decodeMessage(Uint8Array.fromHex(head), Uint8Array.fromHex(tail), version) as Message;
 }
 
 /** With everything that the newest version has. */
@@ -94,7 +93,7 @@ describe.each([
   [wireVersionMax, folder],
 ] as const)("the frames of version %i", (version, at) => {
   const golden = readVectors(at + framesFile);
-  const inFile = [...golden].map(([name, lines]) => [name, fromHex(lines.join(""))] as const);
+  const inFile = [...golden].map(([name, lines]) => [name, Uint8Array.fromHex(lines.join(""))] as const);
 
   test("every kind has a vector", () => {
     const kinds = (Object.keys(frameKinds) as FrameKind[]).filter((kind) => hasFrame(version, kind));

@@ -3,7 +3,7 @@
  * applied. Method: one real member; all its peers are faulty and send random signed messages, also across its crashes.
  */
 import { ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "vitest";
 import type { Sequence, Term } from "../core/index.ts";
 import { nullBatch } from "./batches.ts";
@@ -79,8 +79,8 @@ const events: readonly ((member: TestMember, step: Step) => unknown)[] = [
   (member) => member.core.snapshotDue && member.takeSnapshot(),
 ];
 
-test("B2, B3: never contradicts itself, and never fails", () => {
-  fc.assert(
+test("B2, B3: never contradicts itself, and never fails", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 150 }), (steps) => {
       const member = TestMember.woken();
       const batches = new Map(["a", "b", "c"].map((text) => [text, member.batch(text).requests]));

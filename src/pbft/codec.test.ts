@@ -2,7 +2,7 @@
  * Goal: messages and records survive encoding, invalid bytes are rejected, and limits hold. Method: random messages,
  * bytes and changes.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   concatBytes,
@@ -207,8 +207,8 @@ function reencoded(input: Uint8Array, work: () => Uint8Array): Uint8Array {
 }
 
 describe("encoding and decoding keeps", () => {
-  test.each(Object.entries(words))("%s", (_, of) => {
-    fc.assert(
+  test.each(Object.entries(words))("%s", async (_, of) => {
+    await fc.assert(
       fc.property(of as fc.Arbitrary<Word>, (message) => {
         expect(decoded(encoded(message))).toEqual(message);
       }),
@@ -216,8 +216,8 @@ describe("encoding and decoding keeps", () => {
     );
   });
 
-  test.each(Object.entries(records))("a record: %s", (_, of) => {
-    fc.assert(
+  test.each(Object.entries(records))("a record: %s", async (_, of) => {
+    await fc.assert(
       fc.property(of as fc.Arbitrary<PbftRecord>, (one) => {
         expect(pbftCodec.decodeRecord(flat(pbftCodec.encodeRecord(one)))).toEqual(one);
       }),
@@ -227,8 +227,8 @@ describe("encoding and decoding keeps", () => {
 });
 
 describe("invalid bytes", () => {
-  test("truncated and extended messages are malformed", () => {
-    fc.assert(
+  test("truncated and extended messages are malformed", async () => {
+    await fc.assert(
       fc.property(word, fc.nat(), (message, cut) => {
         const { head, tail } = encoded(message);
         const part = head.subarray(0, cut % head.length);
@@ -239,8 +239,8 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("a message with a changed byte is malformed, or decodes to a message that encodes to the same bytes", () => {
-    fc.assert(
+  test("a message with a changed byte is malformed, or decodes to a message that encodes to the same bytes", async () => {
+    await fc.assert(
       fc.property(word, fc.nat(), fc.integer({ min: 1, max: 255 }), (message, at, bits) => {
         const { head, tail } = encoded(message);
         const bent = head.slice();
@@ -252,8 +252,8 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("random bytes are malformed, or decode to a message or record that encodes to the same bytes", () => {
-    fc.assert(
+  test("random bytes are malformed, or decode to a message or record that encodes to the same bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 120 }), fc.uint8Array({ maxLength: 10 }), (head, tail) => {
         const input = concatBytes([head, tail]);
         expect(reencoded(input, () => flat(encoded(decoded({ head, tail: [tail] }))))).toEqual(input);
@@ -264,8 +264,8 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("a record with a changed byte is malformed or another record, and causes no other error", () => {
-    fc.assert(
+  test("a record with a changed byte is malformed or another record, and causes no other error", async () => {
+    await fc.assert(
       fc.property(record, fc.nat(), fc.integer({ min: 1, max: 255 }), (one, at, bits) => {
         const bytes = flat(pbftCodec.encodeRecord(one));
         bytes[at % bytes.length]! ^= bits;

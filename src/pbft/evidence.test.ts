@@ -2,7 +2,7 @@
  * Goal: members that contradict themselves are detected, and no correct member is ever accused. Method: one real member
  * receives contradicting messages; then histories with more than f faulty members and two decisions for one number.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { byzantineQuorum, concatBytes, MalformedError, type Term } from "../core/index.ts";
 import {
@@ -297,8 +297,8 @@ describe("when more than f members are faulty and two batches are decided for on
     })
     .filter(({ members, liarCount }) => 2 * byzantineQuorum(members).quorum - members <= liarCount);
 
-  test("at least f + 1 of them are proven faulty, and no correct member: in one view, and over several", () => {
-    fc.assert(
+  test("at least f + 1 of them are proven faulty, and no correct member: in one view, and over several", async () => {
+    await fc.assert(
       fc.property(tooMany, ({ members, liarCount, view }) => {
         const past = history(members, liarCount, view);
         const found = named(past, view);

@@ -1,5 +1,5 @@
 /** Compares `RequestNumbers` with a plain set of numbers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import { RequestNumbers } from "./request-numbers.ts";
@@ -15,8 +15,8 @@ const steps = fc.array(
   { maxLength: 40 },
 );
 
-test("B14: each number is new only once, and numbers below the window count as executed", () => {
-  fc.assert(
+test("B14: each number is new only once, and numbers below the window count as executed", async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       const numbers = new RequestNumbers();
       const model = new Set<number>();
@@ -38,9 +38,9 @@ test("B14: each number is new only once, and numbers below the window count as e
   );
 });
 
-test("the encoding does not depend on the order of execution", () => {
+test("the encoding does not depend on the order of execution", async () => {
   const near = fc.uniqueArray(fc.integer({ min: 1, max: window }), { minLength: 1, maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(near, (all) => {
       const [one, other] = [all, all.toReversed()].map((order) => {
         const numbers = new RequestNumbers();

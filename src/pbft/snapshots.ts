@@ -87,8 +87,8 @@ export function proveBase(state: PbftState): void {
 
 function forgetOldVotes(state: PbftState): void {
   const { sequence } = state.base.content;
-  for (const of of [state.proofs, state.stateVotes.snapshot]) {
-    for (const older of of.keys()) if (older < sequence) of.delete(older);
+  for (const kept of [state.proofs, state.stateVotes.snapshot]) {
+    for (const older of kept.keys()) if (older < sequence) kept.delete(older);
   }
 }
 

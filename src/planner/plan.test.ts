@@ -1,5 +1,5 @@
 /** Goal: plans are optimal, and each suggested change has the stated effect. Method: known profiles, and random stakes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { atLeastErr } from "./chances.ts";
 import { type Plan, plan, type Stakes } from "./index.ts";
@@ -83,7 +83,7 @@ describe("a plan", () => {
     expect(because({ missed: 1e6 })).toContain("Don't vote");
   });
 
-  it("has the threshold of least cost, and no NaN at the ends of the ranges", () => {
+  it("has the threshold of least cost, and no NaN at the ends of the ranges", async () => {
     const share = (most: number) => fc.integer({ min: 0, max: most }).map((percent) => percent / 100);
     const judgements = fc.record({
       wrong: fc.nat(100),
@@ -92,7 +92,7 @@ describe("a plan", () => {
       errorRate: share(100),
       together: share(100),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(judgements, (judgement) => {
         const planned = plan(
           { disagreement: 1, delayPerSecond: 0, failures: 0, judgement },

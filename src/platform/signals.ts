@@ -22,11 +22,7 @@ const audiences = new WeakMap<AbortSignal, SignalListeners>();
 /** Does nothing for a signal that has aborted already: check that first. */
 export function listenToAbort(signal: AbortSignal | undefined, listener: AbortListener): void {
   if (signal === undefined) return;
-  let audience = audiences.get(signal);
-  if (audience === undefined) {
-    audience = new SignalListeners();
-    audiences.set(signal, audience);
-  }
+  const audience = audiences.getOrInsertComputed(signal, () => new SignalListeners());
   if (audience.listeners.size === 0) signal.addEventListener("abort", audience);
   audience.listeners.add(listener);
 }
@@ -40,8 +36,8 @@ export function stopListeningToAbort(signal: AbortSignal | undefined, listener: 
 }
 
 /**
- * A controller that also aborts with `signal`. Abort it when you are done. Not `AbortSignal.any`: on Node 20, that keeps
- * memory for as long as `signal` lives.
+ * A controller that also aborts with `signal`. Abort it when you are done. Not `AbortSignal.any`: that lets go of
+ * `signal` only after a full garbage collection.
  */
 export function controllerUnder(signal: AbortSignal | undefined): AbortController {
   const controller = new AbortController();

@@ -1,7 +1,7 @@
 /** A proof as one JSON object, for people to keep and to send. To check it, only trusted keys are needed. */
 import { encodeText } from "../core/text.ts";
 import { MalformedError } from "../core/errors.ts";
-import { fromBase64, toBase64Url, toHex } from "../core/byte-text.ts";
+import { fromBase64, toBase64Url } from "../core/byte-text.ts";
 import {
   decodeSigners,
   fromKeys,
@@ -33,7 +33,7 @@ export function encodeProofFile(
   const value = {
     format,
     kind,
-    cluster: toHex(roster.cluster),
+    cluster: roster.cluster.toHex(),
     group: roster.group,
     members: membersToJson(roster),
     ...about,

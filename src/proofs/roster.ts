@@ -11,7 +11,7 @@ import { limits } from "../core/limits.ts";
 import type { VerificationContext } from "../pbft/evidence.ts";
 import type { PbftMember } from "../pbft/options.ts";
 import { groupDigest } from "../pbft/statements.ts";
-import { fromBase64, fromHex, toBase64Url, toHex } from "../core/byte-text.ts";
+import { fromBase64, toBase64Url } from "../core/byte-text.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
 
 export interface Roster {
@@ -63,7 +63,7 @@ export function membersToJson({ members }: Signers): readonly MemberJson[] {
 
 export function encodeSigners(signers: Signers): Uint8Array {
   const agents = membersToJson(signers);
-  const cluster = toHex(signers.cluster);
+  const cluster = signers.cluster.toHex();
   return encodeText(`${JSON.stringify({ format: 1, cluster, agents, mechanism: "pbft" }, undefined, 2)}\n`);
 }
 
@@ -104,7 +104,7 @@ function memberFrom(member: unknown): PbftMember {
 }
 
 function clusterFrom(text: unknown): Uint8Array {
-  if (typeof text === "string" && /^[0-9a-f]{32}$/.test(text)) return fromHex(text);
+  if (typeof text === "string" && /^[0-9a-f]{32}$/.test(text)) return Uint8Array.fromHex(text);
   throw new MalformedError("a cluster id is 32 hexadecimal digits");
 }
 
@@ -135,7 +135,7 @@ export function readObject(bytes: Uint8Array): Readonly<Record<string, unknown>>
 /** Why a proof with the members `found` does not apply to `known`; undefined if it does. */
 export function mismatch(found: Signers, known: Signers): string | undefined {
   if (!equalBytes(found.cluster, known.cluster))
-    return `it is of cluster ${toHex(found.cluster)}, and the members given are of ${toHex(known.cluster)}`;
+    return `it is of cluster ${found.cluster.toHex()}, and the members given are of ${known.cluster.toHex()}`;
   const namesOf = ({ members }: Signers): string => members.map(({ id }) => id).join(", ");
   if (namesOf(found) !== namesOf(known))
     return `it is of a group of ${namesOf(found)}, and the members given are ${namesOf(known)}`;

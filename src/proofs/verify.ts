@@ -1,7 +1,6 @@
 /** The one verifier: of decisions, statements, receipts and motions. It needs public keys and nothing else. */
 import { contentOf, objectIn, readEnvelope, strictJson, textIn } from "../attestation/dsse.ts";
 import type { Policy } from "../attestation/policy.ts";
-import { toHex } from "../core/byte-text.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
 import { encodeText, limits, MalformedError } from "../core/index.ts";
 import { type CertificateVerdict, verifyDecision } from "./decisions.ts";
@@ -83,7 +82,7 @@ function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOption
   const envelope = readEnvelope(file);
   const content = contentOf(envelope);
   // Before the signatures: with the keys of another cluster, they would all seem forged.
-  if (content.predicate["cluster"] !== toHex(keys.cluster))
+  if (content.predicate["cluster"] !== keys.cluster.toHex())
     throw new MalformedError("it is of another cluster than the keys given");
   const signers = sealsOn(verifierOf, envelope, keys);
   const read = readers.get(content.type);

@@ -2,7 +2,7 @@
  * Goal: a command takes effect exactly if its client's role allows it at the command's place in the log. Method: entries are
  * applied by hand; random logs are compared with a plain model, and with a copy that goes on from a snapshot.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { rulesNumberMax, writeRules } from "../core/rules.ts";
 import { hex, StateLog, value } from "../../test/support/state-log.ts";
@@ -93,8 +93,8 @@ describe("commands", () => {
     fc.record({ client: fc.constantFrom(...clients), key: fc.constantFrom("a", "ab", "b") }),
   );
 
-  it("pitfall 74: S36: take effect only with the role that holds at their index, also after a snapshot", () => {
-    fc.assert(
+  it("pitfall 74: S36: take effect only with the role that holds at their index, also after a snapshot", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), fc.nat(40), (steps, cut) => {
         const group = new Group();
         const sessions = new Map(clients.map((client) => [client, group.session(client)]));

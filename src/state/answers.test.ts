@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hex } from "../../test/support/state-log.ts";
 import { encodeText, limits, MalformedError } from "../core/index.ts";
@@ -36,8 +36,8 @@ describe("an answer", () => {
     expect(hex(encodeAnswer("answered", 258, Uint8Array.of(0xff)))).toBe("000201000000000000ff");
   });
 
-  it("survives encoding, with short and long bodies", () => {
-    fc.assert(
+  it("survives encoding, with short and long bodies", async () => {
+    await fc.assert(
       fc.property(fc.nat(Number.MAX_SAFE_INTEGER), fc.uint8Array({ maxLength: 40 }), (index, bytes) => {
         const encoded = encodeAnswer("answered", index, bytes);
         expect(decodeAnswer(encoded)).toEqual({ kind: "answered", index, bytes });
@@ -114,8 +114,8 @@ describe("an envelope", () => {
     .string({ unit: "grapheme", maxLength: 15 })
     .filter((text) => encodeText(text).length <= limits.requestIdBytesMax);
 
-  it("survives encoding", () => {
-    fc.assert(
+  it("survives encoding", async () => {
+    await fc.assert(
       fc.property(
         name,
         name,

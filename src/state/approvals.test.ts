@@ -3,7 +3,7 @@
  * approvals. Method: a caller tries each bypass; then callers, approvers and an admin act at random, and we compare with what
  * people really said.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
@@ -319,7 +319,7 @@ describe("approvals", () => {
     expect(gates.enter("bot")).toMatchObject({ kind: "asking", approvals: { runs: 2 } });
   });
 
-  it("S43, S44, S45: precede every run, whatever callers do", () => {
+  it("S43, S44, S45: precede every run, whatever callers do", async () => {
     const does = [
       "enter",
       "correct",
@@ -336,7 +336,7 @@ describe("approvals", () => {
       fc.constantFrom("bot", "ann", "bob", "cyd"),
       fc.constantFrom(42, 42, 42, 420),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 2 }), fc.array(step, { maxLength: 80 }), (needed, steps) => {
         const gates = new Gates().rule("refund:*", ["ann", "bob", "cyd"], needed);
         /** Who has approved what since the last run, correction or refusal. */

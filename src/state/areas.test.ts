@@ -3,7 +3,7 @@
  * random clients that ask, release and die, checked after each command by a model that knows nothing of the machine.
  */
 import { deepEqual, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import { overlap, plainArea } from "./area-names.ts";
@@ -239,8 +239,8 @@ describe("random clients", () => {
   const clash = (one: string, other: string): boolean =>
     one.split(" ").some((a) => other.split(" ").some((b) => a.startsWith(b) || b.startsWith(a)));
 
-  it("pitfall 11: S40, S42: never rely on overlapping areas together, and all get through once each releases what it got", () => {
-    fc.assert(
+  it("pitfall 11: S40, S42: never rely on overlapping areas together, and all get through once each releases what it got", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
         const areas = new Areas();
         const asked = new Map<

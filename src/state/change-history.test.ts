@@ -1,6 +1,6 @@
 /** Compares the ring of changes with a plain list. */
 import { deepEqual, equal, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeText, Prng } from "../core/index.ts";
 import { ChangeHistory } from "./change-history.ts";
@@ -33,7 +33,7 @@ function isLarge(changes: readonly Known[], changesMax: number, bytesMax: number
 }
 
 describe("a history of changes", () => {
-  it("S14, S17: equals a list of the latest changes, while the ring grows and wraps around", () => {
+  it("S14, S17: equals a list of the latest changes, while the ring grows and wraps around", async () => {
     const change = fc.record({
       key: fc.constantFrom("a", "a/b", "b", "ä"),
       length: fc.oneof(fc.nat(40), fc.nat(400)),
@@ -45,7 +45,7 @@ describe("a history of changes", () => {
       changesMax: fc.integer({ min: 1, max: 40 }),
       bytesMax: fc.integer({ min: 500, max: 200_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(windows, fc.array(change, { maxLength: 120 }), ({ changesMax, bytesMax }, changes) => {
         const history = new ChangeHistory(changesMax, bytesMax);
         const all: Known[] = [];

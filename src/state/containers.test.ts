@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { recut } from "../../test/support/state-log.ts";
 import {
@@ -151,8 +151,8 @@ describe("slabs", () => {
 describe("pieces", () => {
   const parts = fc.array(fc.uint8Array({ maxLength: 30 }), { maxLength: 12 });
 
-  it("return the original frames, wherever the stream was cut", () => {
-    fc.assert(
+  it("return the original frames, wherever the stream was cut", async () => {
+    await fc.assert(
       fc.property(parts, fc.integer({ min: 1, max: 40 }), (frames, pieceBytes) => {
         const stream = frames.flatMap((bytes) => [frameHead(bytes.byteLength), bytes]);
         const reader = new PieceReader(recut(inPieces(concatBytes(stream)), pieceBytes));

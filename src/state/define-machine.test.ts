@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { hex, recut, restore, StateLog } from "../../test/support/state-log.ts";
 import { type ApplyContext, limits, MalformedError, runToEnd } from "../core/index.ts";
@@ -239,8 +239,8 @@ describe("snapshots and digests of a custom machine", () => {
     subject.call(name, argument);
   };
 
-  it("S9, S10: a restored machine equals the original, and continues alike", () => {
-    fc.assert(
+  it("S9, S10: a restored machine equals the original, and continues alike", async () => {
+    await fc.assert(
       fc.property(fc.array(act, { maxLength: 25 }), fc.array(act, { maxLength: 10 }), (before, after) => {
         const subject = new Subject(bank);
         for (const each of before) play(subject, each);

@@ -3,7 +3,7 @@
  * holder fails at each step in turn; then many participants request, fail, return late and resolve at random, and we
  * compare with what was really done.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { assert, limits, MalformedError } from "../core/index.ts";
 import {
@@ -342,13 +342,13 @@ class World {
 }
 
 describe("an action that many participants want to run", () => {
-  it("S21, S23: runs at most once, despite failures, late callers and resolutions", () => {
+  it("S21, S23: runs at most once, despite failures, late callers and resolutions", async () => {
     const step = fc.tuple(
       fc.constantFrom("ann", "bob", "cyd"),
       fc.constantFrom("enter", "enter", "act", "finish", "doubt", "withdraw", "look"),
       fc.constantFrom(0, 1000, ttlMs - 1, ttlMs),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const world = new World();
         for (const [who, does, afterMs] of steps) world.act(who, does, afterMs);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hex } from "../../test/support/state-log.ts";
 import { concatBytes, encodeText } from "../core/index.ts";
@@ -35,8 +35,8 @@ describe("the hash", () => {
     expect(hex(digestOf(new Uint8Array(0)))).toBe("00000000000000000000000000000000");
   });
 
-  it("does not depend on the offset or type of the input", () => {
-    fc.assert(
+  it("does not depend on the offset or type of the input", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 150 }), fc.nat(9), fc.nat(9), (bytes, before, behind) => {
         const around = concatBytes([new Uint8Array(before).fill(7), bytes, new Uint8Array(behind).fill(7)]);
         const [ranged, viewed] = [emptyHash(), emptyHash()];
@@ -75,8 +75,8 @@ describe("the hash", () => {
 describe("a sum of hashes", () => {
   const items = fc.array(fc.uint8Array({ maxLength: 8 }), { maxLength: 12 });
 
-  it("does not depend on the order", () => {
-    fc.assert(
+  it("does not depend on the order", async () => {
+    await fc.assert(
       fc.property(items, fc.nat(), (list, turn) => {
         const rotated = [...list.slice(turn % (list.length + 1)), ...list.slice(0, turn % (list.length + 1))];
         const [one, other] = [new HashSum(), new HashSum()];
@@ -87,8 +87,8 @@ describe("a sum of hashes", () => {
     );
   });
 
-  it("reverses an addition by subtraction, whatever came between", () => {
-    fc.assert(
+  it("reverses an addition by subtraction, whatever came between", async () => {
+    await fc.assert(
       fc.property(items, items, (kept, passing) => {
         const [one, other] = [new HashSum(), new HashSum()];
         for (const item of passing) one.add(hash(item));

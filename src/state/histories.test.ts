@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { rulesNumberMax } from "../core/rules.ts";
 import { applyAll, hex, recut, StateLog, value } from "../../test/support/state-log.ts";
@@ -180,8 +180,8 @@ function played(steps: readonly Step[]): Play {
 }
 
 describe("random histories", () => {
-  it("S2, S3, S5: match a simple model, with repeated, early, late and invalid commands", () => {
-    fc.assert(
+  it("S2, S3, S5: match a simple model, with repeated, early, late and invalid commands", async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         played(steps).check();
       }),
@@ -189,8 +189,8 @@ describe("random histories", () => {
     );
   });
 
-  it("S9, S12: give every agent the same state and answers", () => {
-    fc.assert(
+  it("S9, S12: give every agent the same state and answers", async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         const { log } = played(steps);
         const other = new ReplicatedState({ map: mapMachine() }, rulesNumberMax);
@@ -202,8 +202,8 @@ describe("random histories", () => {
     );
   });
 
-  it("S10: can continue from a snapshot taken anywhere", () => {
-    fc.assert(
+  it("S10: can continue from a snapshot taken anywhere", async () => {
+    await fc.assert(
       fc.property(history, fc.nat(60), fc.integer({ min: 1, max: 300 }), (steps, cut, pieceBytes) => {
         const { log } = played(steps);
         const at = cut % (log.entries.length + 1);

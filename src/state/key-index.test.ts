@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeText, equalBytes } from "../core/index.ts";
 import { KeyIndex } from "./key-index.ts";
@@ -32,9 +32,9 @@ class Subject {
 }
 
 describe("an index of keys", () => {
-  it("finds the slots of exactly the present keys, after any additions and deletions", () => {
+  it("finds the slots of exactly the present keys, after any additions and deletions", async () => {
     const steps = fc.array(fc.integer({ min: 0, max: 120 }).map(String), { maxLength: 400 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (texts) => {
         const subject = new Subject();
         const model = new Map<string, number>();

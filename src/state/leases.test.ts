@@ -2,7 +2,7 @@
  * Goal: a lease has as many holders as places, each for the promised time, in order of arrival. Method: each rule on
  * its own; then many participants act at random, and we compare with what they were promised.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { assert, limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
@@ -366,13 +366,13 @@ class Witnesses {
 }
 
 describe("many participants that want one lease", () => {
-  it("S18 to S20: never hold it at the same time, and lose it only by release or timeout", () => {
+  it("S18 to S20: never hold it at the same time, and lose it only by release or timeout", async () => {
     const step = fc.tuple(
       fc.constantFrom(...participants),
       fc.constantFrom(...actions),
       fc.constantFrom(0, 1, 900, 3999, 4000, 5000, ttlMs - 1, ttlMs),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 2 }), fc.array(step, { maxLength: 60 }), (places, steps) => {
         const witnesses = new Witnesses(places);
         for (const [who, action, afterMs] of steps) {

@@ -1,5 +1,5 @@
 /** Tests a map's memory: records stay intact while slabs are compacted and reused, and little is wasted. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { recut, restore } from "../../test/support/state-log.ts";
 import { equalBytes } from "../core/bytes.ts";
@@ -97,7 +97,7 @@ describe("the memory of a map", () => {
     }
   });
 
-  it("pitfall 17: S10, S13: is not reused while a snapshot reads it, and matches a simple model", () => {
+  it("pitfall 17: S10, S13: is not reused while a snapshot reads it, and matches a simple model", async () => {
     const size = fc.oneof(
       { weight: 6, arbitrary: fc.nat(700) },
       // Close to the limit for packing, close to the size of a slab, and far above.
@@ -112,7 +112,7 @@ describe("the memory of a map", () => {
       { weight: 3, arbitrary: fc.record({ kind: fc.constant("thin" as const), each: fc.nat(9) }) },
       { weight: 1, arbitrary: fc.record({ kind: fc.constant("snapshot" as const) }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 200, maxLength: 700 }), (steps) => {
         let subject = new TestMap();
         const model = new Map<string, Uint8Array>();

@@ -3,7 +3,7 @@
  * histories compared with a plain JavaScript map, with occasional restores; and a watch that is interrupted at every
  * point and continues as `MapChange.more` says.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { restore, value } from "../../test/support/state-log.ts";
 import { limits, MalformedError } from "../core/index.ts";
@@ -215,8 +215,8 @@ class Pair {
 }
 
 describe("a history with transactions", () => {
-  it("S7, S9, S13, S16: has the same effect as on a plain map, also across snapshots", () => {
-    fc.assert(
+  it("S7, S9, S13, S16: has the same effect as on a plain map, also across snapshots", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const pair = new Pair();
         for (const each of steps) pair.run(each);
@@ -231,8 +231,8 @@ describe("a history with transactions", () => {
     );
   });
 
-  it("S17: is watched without gaps or repeats, wherever the watch stops and whatever its page size", () => {
-    fc.assert(
+  it("S17: is watched without gaps or repeats, wherever the watch stops and whatever its page size", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), fc.constantFrom("", "a", "ä"), (steps, prefix) => {
         const pair = new Pair();
         for (const each of steps) if (each.kind !== "snapshot") pair.run(each);

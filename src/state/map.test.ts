@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hex, recut, restore, value } from "../../test/support/state-log.ts";
 import { ByteWriter, type Changes, decodeText, limits, MalformedError } from "../core/index.ts";
@@ -289,8 +289,8 @@ describe("the state of a map", () => {
   };
   const operations = fc.array(operation, { maxLength: 150 });
 
-  it("S13: matches a simple model after any commands", () => {
-    fc.assert(
+  it("S13: matches a simple model after any commands", async () => {
+    await fc.assert(
       fc.property(operations, (list) => {
         const subject = new TestMap();
         const model = new Map<string, { version: number; value: Uint8Array }>();
@@ -313,8 +313,8 @@ describe("the state of a map", () => {
     );
   });
 
-  it("S9: has equal digests for equal states, whatever their history", () => {
-    fc.assert(
+  it("S9: has equal digests for equal states, whatever their history", async () => {
+    await fc.assert(
       fc.property(operations, operations, (list, otherList) => {
         const [one, other] = [new TestMap(), new TestMap()];
         for (const each of list) run(one, each);
@@ -359,8 +359,8 @@ describe("the state of a map", () => {
     expect(new Set(digests).size).toBe(digests.length);
   });
 
-  it("S10: does not change in a snapshot, however late it is read", () => {
-    fc.assert(
+  it("S10: does not change in a snapshot, however late it is read", async () => {
+    await fc.assert(
       fc.property(operations, operations, fc.integer({ min: 1, max: 200 }), (before, after, pieceBytes) => {
         const subject = new TestMap();
         for (const each of before) run(subject, each);
@@ -391,8 +391,8 @@ describe("the state of a map", () => {
     expect(restored.digest()).toBe(digest);
   });
 
-  it("S10: continues from a snapshot like the original", () => {
-    fc.assert(
+  it("S10: continues from a snapshot like the original", async () => {
+    await fc.assert(
       fc.property(operations, operations, (before, after) => {
         const subject = new TestMap();
         for (const each of before) run(subject, each);
@@ -491,8 +491,8 @@ describe("the bytes of a map", () => {
     for (const bytes of wrong) expect(() => decode(bytes)).toThrow(MalformedError);
   });
 
-  it("do not depend on what a command is appended to", () => {
-    fc.assert(
+  it("do not depend on what a command is appended to", async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: "grapheme", maxLength: 30 }),
         fc.nat(),

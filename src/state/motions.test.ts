@@ -2,7 +2,7 @@
  * Goal: a motion counts each voter's last ballot before the close, and tells nobody more than they may know. Method: each
  * step in turn; then many clients vote at random, and we compare with a plain count.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { limits, MalformedError, type Json } from "../core/index.ts";
 import { motionParts, motionTopic, type CastAnswer, type MotionState, type OpenAnswer } from "./motions.ts";
@@ -216,13 +216,13 @@ describe("a motion", () => {
   });
 });
 
-it("S10, S33: the tally of random votes, across restarts, is a plain count of each voter's last ballot before the close", () => {
+it("S10, S33: the tally of random votes, across restarts, is a plain count of each voter's last ballot before the close", async () => {
   const vote = fc.record({
     voter: fc.constantFrom("ann", "bob", "cyd", "eve"),
     choice: fc.constantFrom("merge", "reject", "later"),
     restarts: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(vote, { maxLength: 12 }), (votes) => {
       const motions = new Motions();
       motions.open({ rule: "plurality" });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedError, type Json } from "../core/index.ts";
 import { decodeLearned, decodeProposal, encodeProposal } from "./proposals.ts";
@@ -6,8 +6,8 @@ import { decodeLearned, decodeProposal, encodeProposal } from "./proposals.ts";
 const json = fc.jsonValue({ maxDepth: 4 }) as fc.Arbitrary<Json>;
 
 describe("proposals", () => {
-  it("are lists of values, and keep their order", () => {
-    fc.assert(
+  it("are lists of values, and keep their order", async () => {
+    await fc.assert(
       fc.property(fc.array(json, { minLength: 1, maxLength: 5 }), (values) => {
         expect(decodeProposal(encodeProposal(values))).toEqual(JSON.parse(JSON.stringify(values)));
       }),

@@ -2,7 +2,7 @@
  * Goal: a task has one worker at a time, returns to its position until it is done or dead, and is never lost. Method:
  * each rule on its own; then workers act at random, and we compare with a model that searches one list of all tasks.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hex } from "../../test/support/state-log.ts";
 import { assert, encodeText, limits, MalformedError, Prng } from "../core/index.ts";
@@ -512,13 +512,13 @@ class Workers {
 describe("many workers at one queue", () => {
   it.each([1, 2])(
     "S24 to S26: every task is acknowledged once or becomes a dead letter, with version %d",
-    (version) => {
+    async (version) => {
       const step = fc.record({
         action: fc.constantFrom(...actions, "claim" as const, "enqueue" as const),
         afterMs: fc.constantFrom(0, 0, 1, 899, 900, 5000, ttlMs - 1, ttlMs),
         dice: fc.nat(1000),
       });
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
           const workers = new Workers(version);
           for (const one of steps) {

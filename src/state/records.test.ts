@@ -1,6 +1,6 @@
 /** Compares the records of a map with a simple model, including frozen views. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { ByteWriter, encodeText, MalformedError, runToEnd } from "../core/index.ts";
 import { emptyHash, HashSum, hashRange } from "./hash.ts";
@@ -42,8 +42,8 @@ describe("the records of a map", () => {
     },
   );
 
-  it("S10: match a sorted plain map, and frozen views do not change", () => {
-    fc.assert(
+  it("S10: match a sorted plain map, and frozen views do not change", async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 400 }),
         key,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { rulesNumberMax } from "../core/rules.ts";
 import { Counter } from "../../test/support/counter.ts";
@@ -455,8 +455,8 @@ describe("digests", () => {
 });
 
 describe("any content of an entry", () => {
-  it("S8: never makes the state throw", () => {
-    fc.assert(
+  it("S8: never makes the state throw", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 30 }), (payloads) => {
         const log = withMap();
         const session = log.open(1);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hex } from "../../test/support/state-log.ts";
 import { ByteWriter, encodeText, limits, MalformedError } from "../core/index.ts";
@@ -310,8 +310,8 @@ describe("a table's digest", () => {
     fc.record({ kind: fc.constant("close" as const), nonce }),
   );
 
-  it("S9: covers exactly what is kept, whenever it was computed before", () => {
-    fc.assert(
+  it("S9: covers exactly what is kept, whenever it was computed before", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let sessions = new Sessions();
         const digests: string[] = [];

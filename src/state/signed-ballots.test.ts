@@ -2,7 +2,7 @@
  * Goal: a voter's signed ballot with the highest number counts, in any order of arrival, and two with one number are kept as
  * evidence.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { newSigner, nodeVerifier } from "../../test/support/signers.ts";
 import { sign } from "../attestation/dsse.ts";
@@ -37,9 +37,9 @@ function opened(parts = motionParts) {
   return { table, cast, sha256 };
 }
 
-it("S48: counts the ballot with the highest number, and two different ones with it as an abstention", () => {
+it("S48: counts the ballot with the highest number, and two different ones with it as an abstention", async () => {
   const ballots = fc.array(fc.tuple(fc.constantFrom("yes", "no"), fc.nat(3)), { minLength: 1, maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(ballots, (sent) => {
       const { table, cast } = opened();
       for (const [choice, number] of sent) cast("ann", choice, number);

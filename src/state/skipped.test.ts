@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader, ByteWriter } from "../core/bytes.ts";
 import { limits } from "../core/index.ts";
@@ -22,8 +22,8 @@ describe("entries without effect", () => {
 
 it.each([3, 72, 80, 2 ** 40])(
   "indices with gaps of up to %i are read back, from at most ten bytes each",
-  (max) => {
-    fc.assert(
+  async (max) => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max }), { maxLength: 200 }), (gaps) => {
         let index = 0;
         const indices = gaps.map((gap) => (index += gap));

@@ -3,7 +3,7 @@
  * machines get the same commands; one is constantly digested and restored, the other never.
  */
 import { deepEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedError } from "../core/index.ts";
 import type { TableMachineParts } from "./table.ts";
@@ -29,7 +29,7 @@ const parts: TableMachineParts = {
 };
 
 describe("a table machine", () => {
-  it("S9, S12: has the same state, however often it is digested and restored", () => {
+  it("S9, S12: has the same state, however often it is digested and restored", async () => {
     const step = fc.tuple(
       fc.constantFrom("put", "remove", "refuse", "setClock"),
       fc.constantFrom("a", "b"),
@@ -45,7 +45,7 @@ describe("a table machine", () => {
         return String(error);
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const watched = new TestTable(parts);
         const quiet = new TestTable(parts);

@@ -180,7 +180,8 @@ export class TaskQueue {
     const { ready } = this.#before;
     if (this.#isVersion2 && ready > 0 && this.#counts.ready > ready) this.#notifyOne();
     const { proposer, time } = this.#context;
-    const claimed = withFields(task, {
+    const claimed = {
+      ...task,
       state: "claimed" as const,
       attempts: task.attempts + 1,
       dueAt: this.#context.now + ttlMs,
@@ -188,7 +189,7 @@ export class TaskQueue {
       ...(this.#isVersion2 && { held: [proposer, time, time] as const }),
       // Claims without `takesOne` must give the bytes that they gave before that field existed.
       ...((worker.takesOne || task.worker !== undefined) && { worker: worker.takesOne ? worker.id : "" }),
-    });
+    };
     this.#change(task, claimed);
     return claimed;
   }
@@ -372,7 +373,7 @@ export class TaskQueue {
     const isOld = this.#isVersion2 && offered.readyAt === undefined;
     const task = isOld ? { ...offered, ...this.#readyIn(Math.max(0, offered.dueAt - now)) } : offered;
     const isDelayed = task.readyAt === undefined ? task.dueAt > now : task.readyAt > time;
-    this.#change(before, withFields(task, { state: isDelayed ? "delayed" : "ready" } as const));
+    this.#change(before, { ...task, state: isDelayed ? "delayed" : "ready" });
   }
 
   #unblockNext(task: Task): void {
@@ -404,18 +405,6 @@ export class TaskQueue {
   #isOrdered({ state }: Task): boolean {
     return state !== "blocked" || this.#isVersion2;
   }
-}
-
-/**
- * Like `{ ...row, ...fields }`. In Node 20, a spread that is followed by a new field takes 2 µs, and gives each result a hidden class of
- * its own, which slows all code that reads it.
- */
-function withFields<Row extends object, More extends object>(
-  row: Row,
-  fields: More,
-): Omit<Row, keyof More> & More {
-  // oxlint-disable-next-line prefer-object-spread -- see above
-  return Object.assign({}, row, fields);
 }
 
 interface Delay {

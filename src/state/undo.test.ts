@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { limits } from "../core/index.ts";
 import { type Json, NotPlainError } from "../core/json.ts";
@@ -82,9 +82,9 @@ describe("an atomic change", () => {
     expect(own).toEqual(_what === "__proto__" ? { evil: 1 } : Object.prototype);
   });
 
-  it("is undone after any sequence of changes", () => {
+  it("is undone after any sequence of changes", async () => {
     const some = fc.array(fc.constantFrom(...changes), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(some, (list) => {
         const data = undone((view) => {
           try {

@@ -449,7 +449,16 @@ describe("a machine with a flaw fails the test for that flaw", () => {
   it("a restored state gets few questions, since each may read all of it", async () => {
     let count = 0;
     const title = Object.keys(flaws).find((each) => each.startsWith("a snapshot restores"));
-    expect(await failedBy(() => ({ query: () => void count++ }), title)).toEqual([]);
+    expect(
+      await failedBy(
+        () => ({
+          query: () => {
+            count++;
+          },
+        }),
+        title,
+      ),
+    ).toEqual([]);
     expect(count).toBeLessThan(200);
   });
 

@@ -1,5 +1,5 @@
 /** Goal: the outcome stays within the range of the voters that are neither wrong nor lying. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { usualQuorum, type Ballot, type Electorate } from "./ballots.ts";
 import { outcomeOf, type Outcome } from "./outcome.ts";
@@ -91,9 +91,9 @@ describe("a number", () => {
     expect(stepsOf(1_700_000_000.125, scale)).toBeUndefined();
   });
 
-  test("stays within the honest range if no more voters lie than are trimmed", () => {
+  test("stays within the honest range if no more voters lie than are trimmed", async () => {
     const number = fc.nat(1000);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(number, { minLength: 5, maxLength: 9 }),
         fc.array(number, { maxLength: 2 }),

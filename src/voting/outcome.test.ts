@@ -1,5 +1,5 @@
 /** Goal: an outcome says what the ballots say, whatever their order, and a vote closes early only when nothing can change it. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   ballotError,
@@ -118,8 +118,8 @@ describe("any vote", () => {
     vetoes: fc.subarray(["v1", "v2"], { maxLength: 1 }),
   });
 
-  test("has the same outcome in any order of the ballots", () => {
-    fc.assert(
+  test("has the same outcome in any order of the ballots", async () => {
+    await fc.assert(
       fc.property(setup, fc.nat(), ({ rule, text, weights, vetoes }, by) => {
         const voters = electorate(
           weights.slice(0, text.length),
@@ -141,8 +141,8 @@ describe("any vote", () => {
     );
   });
 
-  test("closes early exactly when no further ballots can change the outcome", () => {
-    fc.assert(
+  test("closes early exactly when no further ballots can change the outcome", async () => {
+    await fc.assert(
       fc.property(setup, ({ rule, text, weights, vetoes }) => {
         const voters = electorate(
           weights.slice(0, text.length),

@@ -157,7 +157,8 @@ test("a name that has voted stays with its session while the vote is open", slow
 
 test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
   "when %s, areas end, the task goes back, and the action is in doubt",
-  slow,
+  // A copy, because Vitest writes `concurrent` into it.
+  { ...slow },
   async (how, { expect: check }) => {
     await using place = new Workplace();
     await using ann = await host(place.folder, how === "its model is silent" ? ["--idle", "3s"] : []);

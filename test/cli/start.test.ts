@@ -68,7 +68,7 @@ function installed(): { program: string; cache: string } {
   return { program: join(folder, "dist/cli/quorate.cjs"), cache: join(folder, "dist/cli/cache") };
 }
 
-describe.runIf(process.features.require_module)("the loader and its cache", { timeout: 100_000 }, () => {
+describe("the loader and its cache", { timeout: 100_000 }, () => {
   test("each module exports as a script what it exports for Node", () => {
     const require = createRequire(import.meta.url);
     const load = loaderWith(new CodeCache(join(root, "no/such/folder"), "all"), require);
@@ -173,17 +173,13 @@ describe.runIf(process.features.require_module)("the loader and its cache", { ti
     expect((await fetch(health)).status).toBe(200);
   });
 
-  const flags = ["--preserve-symlinks-main", "--experimental-default-type=module"];
-  test.each(flags.filter((flag) => process.allowedNodeEnvironmentFlags.has(flag)))(
-    "packages load with %s",
-    (flag) => {
-      const cwd = temporaryFolder();
-      symlinkSync(join(root, "dist/cli/quorate.cjs"), join(cwd, "link.cjs"));
-      expect(
-        execFileSync(process.execPath, [flag, "link.cjs", "keys", "ann"], { cwd, encoding: "utf8" }),
-      ).toContain("ann.pem");
-    },
-  );
+  test.each(["--preserve-symlinks-main", "--no-require-module"])("packages load with %s", (flag) => {
+    const cwd = temporaryFolder();
+    symlinkSync(join(root, "dist/cli/quorate.cjs"), join(cwd, "link.cjs"));
+    expect(
+      execFileSync(process.execPath, [flag, "link.cjs", "keys", "ann"], { cwd, encoding: "utf8" }),
+    ).toContain("ann.pem");
+  });
 
   test("NODE_DISABLE_COMPILE_CACHE and Plug'n'Play leave loading to Node, as does main.js", () => {
     const { program, cache } = installed();

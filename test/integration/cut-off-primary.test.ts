@@ -22,7 +22,9 @@ async function withMutePrimary() {
     peers,
     groups: [{ name: "main", mechanism: "pbft", members: [...keys.keys()], keys, machines: stockMachines() }],
     speaksThrough: (network) => ({
-      send: (...what) => void (isMute || network.send(...what)),
+      send: (...what) => {
+        if (!isMute) network.send(...what);
+      },
       pulse: (to) => network.pulse(to),
       versionOf: (to) => network.versionOf(to),
       flush: () => network.flush(),

@@ -57,7 +57,9 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     [postgres, etcd] = await Promise.all([startPostgres(tmpdir()), startEtcd(tmpdir())]);
     pooler = await postgres.startPooler();
   });
-  afterAll(async () => void (await Promise.all([postgres.stop(), etcd.stop()])));
+  afterAll(async () => {
+    await Promise.all([postgres.stop(), etcd.stop()]);
+  });
 
   describe.each(["PgBouncer", "etcd"] as const)("in %s", (engine) => {
     describe("passes the acceptance tests for disks", () => {
@@ -432,7 +434,9 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await sqlAt(dataDir, schema);
     const [engine, locker] = [await openEngine(dataDir), new pg.Client(dataDir)];
     await locker.connect();
-    onTestFinished(async () => void (await Promise.all([engine.close(), locker.end()])));
+    onTestFinished(async () => {
+      await Promise.all([engine.close(), locker.end()]);
+    });
     await locker.query("BEGIN; LOCK TABLE quorate_heads");
     await Promise.all([
       expect(engine.head()).rejects.toMatchObject({ code: "CANNOT_CONNECT" }),

@@ -21,7 +21,9 @@ async function runUntil(text: string, words: readonly string[], more: Record<str
     stdio: ["ignore", "pipe", "ignore"],
   });
   onTestFinished(() => void child.kill("SIGINT"));
-  createInterface(child.stdout).on("line", (line) => void (line.includes(text) && child.kill("SIGINT")));
+  createInterface(child.stdout).on("line", (line) => {
+    if (line.includes(text)) child.kill("SIGINT");
+  });
   const [code] = (await once(child, "close")) as [number | null];
   return { code, left: readdirSync(folder) };
 }

@@ -72,7 +72,7 @@ async function withDamagedMember({ priority = 0, hasEarlySnapshot = false } = {}
   await expect.poll(() => group.status().role, patiently).toBe(priority > 0 ? "leader" : "follower");
   const { counter } = a.open().state;
   await Promise.allSettled(Array.from({ length: total - 1 }, async () => counter.count()));
-  await expect.poll(c.answer, patiently).toBe("DIVERGED");
+  await expect.poll(async () => c.answer(), patiently).toBe("DIVERGED");
   return {
     /** Resolves to what it answers afterwards. */
     restart: async (at?: "local"): Promise<string> => {

@@ -1,6 +1,6 @@
 /**
  * Makes the files of a release, from its commit:
- *   npx tsx test/released/make.ts COMMIT
+ *   node test/released/make.ts COMMIT
  */
 import { writeFileSync } from "node:fs";
 import { Workplace } from "../cli/harness.ts";
@@ -12,7 +12,7 @@ import { releasedFile, releasedPackage, releasedProgram } from "./released-progr
 import { surfaceOf } from "./surface.ts";
 
 const [commit] = process.argv.slice(2);
-if (commit === undefined) throw new Error("Which commit? npx tsx test/released/make.ts COMMIT");
+if (commit === undefined) throw new Error("Which commit? node test/released/make.ts COMMIT");
 await packProgram(commit);
 packTypes(commit);
 writeDocumented(commit);

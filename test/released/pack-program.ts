@@ -47,7 +47,7 @@ async function bundle(source: string, made: string): Promise<void> {
     minify: true,
     platform: "node",
     format: "esm",
-    target: "node20.19",
+    target: "node26",
     mainFields: ["module", "main"],
     // Some dependencies are CommonJS, and require Node's modules.
     banner: {

@@ -15,7 +15,9 @@ export async function packStored(release: string): Promise<void> {
 async function writeAndPack(release: string, name: (typeof storedFolders)[number]): Promise<void> {
   await using place = new Workplace(releasedProgram(release));
   const port = await freePort(4);
-  const quorate = async (...args: readonly string[]): Promise<void> => void (await place.json(args));
+  const quorate = async (...args: readonly string[]): Promise<void> => {
+    await place.json(args);
+  };
   if (name === "keys") {
     const agents = ["a", "b", "c"].map((id, at) => `${id}=127.0.0.1:${port + at}`);
     await quorate("init", ...agents, "--data", ".quorate", "--keys", "keys");

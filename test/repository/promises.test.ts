@@ -68,7 +68,13 @@ beforeAll(() => {
     join(folder, "tsconfig.json"),
     JSON.stringify({
       extends: join(repository, "tsconfig.base.json"),
-      compilerOptions: { noEmit: true, lib: ["es2023"], types: [], noUnusedLocals: false, rootDir: "." },
+      compilerOptions: {
+        noEmit: true,
+        lib: ["es2025", "es2026.typedarrays"],
+        types: [],
+        noUnusedLocals: false,
+        rootDir: ".",
+      },
       include: ["*.ts"],
     }),
   );

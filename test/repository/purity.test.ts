@@ -147,7 +147,7 @@ const clean: readonly Planted[] = [
     file: "raft/clean.test.ts",
     text:
       'export { equal } from "node:assert/strict";\n' +
-      'import fc from "fast-check";\nimport { expect, test } from "vitest";\nimport { settle } from "../simulator/world.ts";\n' +
+      'import * as fc from "fast-check";\nimport { expect, test } from "vitest";\nimport { settle } from "../simulator/world.ts";\n' +
       'import { ok } from "./clean.ts";\ntest("x", async () => {\n  await settle();\n  expect([ok, typeof fc]).toEqual([2, "object"]);\n});',
   },
 ];

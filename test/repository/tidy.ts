@@ -14,7 +14,6 @@ const muffledTest = new RegExp(
   `\\b(test|it|describe|suite)(\\.\\w+)*\\.(${["only", "skip", "to" + "do"].join("|")})\\b`,
 );
 const machinePath = new RegExp(`(?<![\\w.:~-])/(${["wo" + "rk", "ro" + "ot"].join("|")})/`);
-const collectedTimeout = /AbortSignal\.any\(.*AbortSignal\.timeout\(/;
 const exportAll = /^export (type )?\*/;
 const topLevelAwait = /^(export )?((const|let|var) .*= )?(await\b|for await\b)/;
 
@@ -26,7 +25,6 @@ const lineRules: readonly { readonly name: string; readonly only: RegExp; readon
   { name: "a path of one machine", only: /./, wrong: machinePath },
   { name: "tab or trailing blank", only: /\.(m?ts|mjs|md)$/, wrong: /\t|[ \t]$/ },
   { name: "an index exports by name", only: /^src\/.*index\.ts$/, wrong: exportAll },
-  { name: "Node 20 may collect this timeout: use endsWithin", only: /^src\//, wrong: collectedTimeout },
   { name: "no await at top level in src", only: /^src\/.*(?<!\.test)\.ts$/, wrong: topLevelAwait },
 ];
 

@@ -25,9 +25,8 @@ function agentsBelow(folder: string): number[] {
 
 test("kill -9 leaves no agent and no file, even if an agent is stopped", { timeout: 60_000 }, async () => {
   const folder = temporaryFolder();
-  // We change the temporary folder only once tsx has found its cache in the usual one.
-  const useFolder = `data:text/javascript,process.env.TMPDIR = ${JSON.stringify(folder)}`;
-  const soak = spawn(process.execPath, ["--import", "tsx", "--import", useFolder, program, "--seed", "1"], {
+  const soak = spawn(process.execPath, [program, "--seed", "1"], {
+    env: { ...process.env, TMPDIR: folder },
     stdio: "ignore",
   });
   onTestFinished(() => void soak.kill("SIGKILL"));

@@ -43,7 +43,7 @@ function optionsFor(path: string, outfile: string): BuildOptions {
     external: ["../database/finder.ts"],
     platform: "node",
     format: "esm",
-    target: "node20.19",
+    target: "node26",
     logLevel: "warning",
   };
 }

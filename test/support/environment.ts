@@ -13,7 +13,7 @@ const unwanted = [
   /^(GIT_|PG|CLAUDE_)/,
   /^(LANG$|LANGUAGE$|LC_)/,
   /^(FORCE_COLOR|NO_COLOR|NODE_DISABLE_COMPILE_CACHE)$/,
-  // With it, Node 20 reads all root certificates whenever it starts, which triples that time. Our agents trust none of them.
+  // Our agents trust no root certificates, so no process needs to read them.
   /^NODE_EXTRA_CA_CERTS$/,
 ];
 for (const name of Object.keys(process.env))

@@ -1,5 +1,5 @@
 /** Setup for every test file. Vitest runs it for each file in the same process, so everything here must be repeatable. Anything else is in its own module. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import "./environment.ts";
 import "./equal-bytes.ts";
 import "./patterns.ts";

@@ -35,7 +35,7 @@ export async function connectRaw(agent: FakeAgent): Promise<RawClient> {
   let closed = false;
   socket.on("close", () => (closed = true));
   socket.on("error", () => {});
-  socket.on("data", (bytes) =>
+  socket.on("data", (bytes: Buffer) =>
     reader.push(
       new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length),
       (frame) => frames.push(frame) > 0,

@@ -43,7 +43,7 @@ export class FileRecorder {
 
   /** The relative path; undefined for a file elsewhere. */
   #placeOf(path: string | URL): string | undefined {
-    // Node 22 loads modules by URL through the same functions.
+    // Node loads modules by URL through the same functions.
     if (typeof path !== "string") return undefined;
     const place = relative(this.#root, path);
     return place.startsWith("..") ? undefined : place;

@@ -22,7 +22,7 @@ export function pretendPlatform(platform: NodeJS.Platform): void {
   onTestFinished(() => void Object.defineProperty(process, "platform", { value: real }));
 }
 
-/** Removes a folder in which agents may still create files. Node 20's `rmSync` does not look for new files when it retries. */
+/** Removes a folder in which agents may still create files. */
 export async function removeInUse(folder: string): Promise<void> {
   await rm(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 1 });
 }

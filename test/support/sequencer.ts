@@ -28,7 +28,7 @@ export class MixingSequencer extends BaseSequencer {
   /** `start`: the share of the work that comes before a file. Until all files have run once, we guess it from their sizes. */
   #spread(files: readonly TestSpecification[]): { file: TestSpecification; start: number }[] {
     const durations = files.flatMap(
-      (file) => this.ctx.cache.getFileTestResults(`${file.project.name}:${this.#path(file)}`)?.duration ?? [],
+      (file) => this.ctx.cache.getTestSpecificationResult(file)?.duration ?? [],
     );
     const costs =
       durations.length === files.length ? durations : files.map(({ moduleId }) => statSync(moduleId).size);

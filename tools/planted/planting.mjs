@@ -44,7 +44,7 @@ export async function swarmProgram(change) {
     bundle: true,
     platform: "node",
     format: "cjs",
-    target: "node20.19",
+    target: "node26",
     write: false,
     logLevel: "silent",
     plugins: change === undefined ? [] : [planted(change)],

@@ -32,8 +32,8 @@ const planting = {
 process.env["QUORATE_SEEDS"] = "all";
 // One instance for all bugs, so that it compiles only the changed file again. Each run has a new worker.
 const vitest = await createVitest(
-  "test",
-  { root, watch: false, project: "!paxos", reporters: [{}] },
+  // The cache on disk must neither hide a bug nor keep one.
+  { root, watch: false, fsModuleCache: false, project: "!paxos", reporters: [{}] },
   { plugins: [planting] },
 );
 await vitest.standalone();
@@ -44,7 +44,7 @@ async function resultsOf({ file, test, title, mechanism = "raft" }, change) {
   vitest.invalidateFile(join(root, file));
   // This selects the mechanism for tests that run with each.
   process.env["QUORATE_MECHANISM"] = mechanism;
-  vitest.setGlobalTestNamePattern(title.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`));
+  vitest.setGlobalTestNamePattern(RegExp.escape(title));
   const specifications = await vitest.globTestSpecifications([test]);
   await vitest.runTestSpecifications(specifications);
   const tests = specifications.flatMap(({ testModule }) => [...(testModule?.children.allTests() ?? [])]);

@@ -1,11 +1,11 @@
 /** Goal: a watcher gets the last change of every key, once. Method: random changes, next to a plain list of them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../core/prng.ts";
 import { KeyHistory } from "./key-history.ts";
 
-test("a watcher gets each key that changed since its last look, once and in order", () => {
-  fc.assert(
+test("a watcher gets each key that changed since its last look, once and in order", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom("a", "b", "c", "d"), { maxLength: 100 }),
       fc.nat(100),

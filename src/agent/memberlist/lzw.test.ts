@@ -2,7 +2,7 @@
  * Goal: the output of Go's compressor is decompressed. Method: a compressor like Go's, written for this test. The
  * vectors of `agent/memberlist` have the output of real programs.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { equalBytes } from "../../core/bytes.ts";
 import { Prng } from "../../core/prng.ts";
@@ -54,11 +54,11 @@ function compress(input: Uint8Array): Uint8Array {
 }
 
 describe("compressed data", () => {
-  test("is decompressed correctly, however repetitive it is", () => {
+  test("is decompressed correctly, however repetitive it is", async () => {
     const letters = fc
       .array(fc.integer({ min: 0, max: 3 }), { maxLength: 3000 })
       .map((list) => Uint8Array.from(list));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(letters, fc.uint8Array({ maxLength: 3000 })), (input) => {
         expect(equalBytes(decompress(compress(input), 3000), input)).toBe(true);
       }),
@@ -76,8 +76,8 @@ describe("compressed data", () => {
     expect(() => decompress(packed, 9999)).toThrow("too long");
   });
 
-  test("never causes another error, whatever its bytes are", () => {
-    fc.assert(
+  test("never causes another error, whatever its bytes are", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (input) => {
         expect(harmless).toContain(outcomeOf(() => decompress(input, 1000)));
       }),

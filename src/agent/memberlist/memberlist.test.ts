@@ -2,7 +2,7 @@
  * Goal: datagrams to Go programs are never too long, and no input stops an agent. Method: messages with too many
  * rumours, and random bytes. `memberlist-vectors.test.ts` has the exact format.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, type Address, type AgentId } from "../../core/ids.ts";
 import { encodeText } from "../../core/text.ts";
@@ -31,8 +31,8 @@ function newsIn(packets: readonly Uint8Array[]): Rumour[] {
 }
 
 describe("a message with rumours", () => {
-  test("takes as many datagrams as it needs, none of them too long", () => {
-    fc.assert(
+  test("takes as many datagrams as it needs, none of them too long", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 600 }), { maxLength: 300 }), (lengths) => {
         const news = lengths.map(aNote);
         const packets = packetsOf(
@@ -81,8 +81,8 @@ describe("an incoming message", () => {
   const packets = fc
     .tuple(fc.constantFrom(...Object.values(kinds)), fc.uint8Array({ maxLength: 60 }))
     .map(([kind, rest]) => Uint8Array.from([kind, ...rest]));
-  test("never causes another error, whatever its bytes are", () => {
-    fc.assert(
+  test("never causes another error, whatever its bytes are", async () => {
+    await fc.assert(
       fc.property(packets, (packet) => {
         expect(harmless).toContain(outcomeOf(() => bodiesOf(packet).map(readBody)));
         expect(harmless).toContain(outcomeOf(() => readStreamBody(packet, aCard("me"))));

@@ -1,5 +1,5 @@
 /** Goal: values survive the old form of MessagePack, and no input does harm. Method: examples, and random values. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { MalformedError } from "../../core/errors.ts";
 import { encodeText } from "../../core/text.ts";
@@ -33,7 +33,7 @@ describe("packing", () => {
     expect(pack(new Uint8Array(70_000))[0]).toBe(0xdb);
   });
 
-  test("preserves the value", () => {
+  test("preserves the value", async () => {
     const value = fc.letrec((tie) => ({
       value: fc.oneof(
         { maxDepth: 4 },
@@ -45,7 +45,7 @@ describe("packing", () => {
         fc.dictionary(fc.string(), tie("value"), { maxKeys: 20, noNullPrototype: true }),
       ),
     })).value;
-    fc.assert(
+    await fc.assert(
       fc.property(value, (input) => {
         expect(plain(new Unpacker(pack(input as Uint8Array)).value())).toEqual(input);
       }),
@@ -83,8 +83,8 @@ describe("unpacking", () => {
     expect(() => new Unpacker(new Uint8Array(10_000).fill(0x91)).value()).toThrow("nested too deeply");
   });
 
-  test("never causes another error, whatever the bytes are", () => {
-    fc.assert(
+  test("never causes another error, whatever the bytes are", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (input) => {
         expect(harmless).toContain(outcomeOf(() => new Unpacker(input).value()));
       }),

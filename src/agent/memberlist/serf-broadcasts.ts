@@ -4,7 +4,6 @@
  * Events in a Distributed System", 1978).
  */
 import { runInNewContext } from "node:vm";
-import { toHex } from "../../core/byte-text.ts";
 import type { AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { encodeText } from "../../core/text.ts";
@@ -235,7 +234,10 @@ const matchMsMax = 250;
 function matches(expression: string, text: string): boolean {
   const rest = expression.replace(/^\(\?i\)/, "");
   // Go allows a backslash before any punctuation, as in `web\-1`. JavaScript's Unicode mode does not.
-  const source = rest.replaceAll(/\\([ -/:-@[-`{-~])/g, (_, mark: string) => `\\x${toHex(encodeText(mark))}`);
+  const source = rest.replaceAll(
+    /\\([ -/:-@[-`{-~])/g,
+    (_, mark: string) => `\\x${encodeText(mark).toHex()}`,
+  );
   try {
     const pattern = new RegExp(source, rest === expression ? "u" : "iu");
     return runInNewContext("pattern.test(text)", { pattern, text }, { timeout: matchMsMax }) === true;

@@ -1,5 +1,5 @@
 /** An agent signs its groups' records, to attest that they come from the log. */
-import { toBase64Url, toHex } from "../../core/byte-text.ts";
+import { toBase64Url } from "../../core/byte-text.ts";
 import { concatBytes, equalBytes, hasAt } from "../../core/bytes.ts";
 import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
 import type { AnyStateMachine } from "../../core/machine.ts";
@@ -50,7 +50,7 @@ function replyFor(
   { cluster: id, group, mechanism, signer, members }: SealOptions,
   reply: RecordReply<Json>,
 ): Json {
-  const cluster = toHex(id);
+  const cluster = id.toHex();
   if ("none" in reply) return reply;
   if ("clients" in reply) {
     const agents = members().map(([member, key]) => ({

@@ -117,9 +117,7 @@ export class AgentServer {
   }
 
   largeCommandsOf(hub: GroupHub): LargeCommands {
-    const large = this.#largeCommands.get(hub) ?? new LargeCommands(this.#busyWithLarge);
-    this.#largeCommands.set(hub, large);
-    return large;
+    return this.#largeCommands.getOrInsertComputed(hub, () => new LargeCommands(this.#busyWithLarge));
   }
 
   /** Rejects with `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`. Resolves to the address with its actual port. */

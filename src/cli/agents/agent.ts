@@ -22,7 +22,6 @@ import { addressFrom, newCommand, repeatedOption, timeUpTo, wholeNumber } from "
 import { type Logger, withoutErrors } from "../../platform/logger.ts";
 import { withDatabaseDefault } from "./in-database.ts";
 import { setAgentFlags } from "../start/engine-flags.ts";
-import { keepTicksFast } from "../start/fast-ticks.ts";
 
 type PassedOn =
   | "keys"
@@ -130,7 +129,6 @@ export async function runAgent(options: AgentOptions, context: CommandContext): 
 
 async function runFor(parent: Parent, options: AgentOptions, context: CommandContext): Promise<ExitCode> {
   setAgentFlags();
-  keepTicksFast();
   // An agent goes on if its output has no reader or no room.
   process.stdout.on("error", () => {});
   const { gossip, electionTimeout, ...given } = options;

@@ -89,7 +89,9 @@ async function upInDatabase(url: string, options: UpOptions, context: CommandCon
   });
   const tell = (line: string): void => context.printers.err.line(line);
   const logger = {
-    info: (line: string) => void (line.startsWith("replica") && tell(line)),
+    info: (line: string) => {
+      if (line.startsWith("replica")) tell(line);
+    },
     warn: tell,
     error: tell,
   };

@@ -27,7 +27,9 @@ test("a backup dated in the future neither holds up the next ones nor pushes the
     if (++rounds === 3) interrupts.abort();
     return { name: "main", backUpTo };
   };
-  await backUpInto(folder, { everyMs: 1, keep: 2 }, context, find, () => void taken++);
+  await backUpInto(folder, { everyMs: 1, keep: 2 }, context, find, () => {
+    taken++;
+  });
   expect(taken).toBe(3);
   expect(readdirSync(folder).toSorted()).toEqual([expect.any(String), expect.any(String), future]);
 });

@@ -20,7 +20,6 @@ import { count, counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { whyNoStatus } from "../../client/diagnosis/quorum-findings.ts";
-import { grouped } from "../../platform/grouped.ts";
 import { limits } from "../../core/limits.ts";
 import { dayMs } from "../../core/time-text.ts";
 
@@ -148,7 +147,7 @@ function findMissing(found: Findings, views: readonly AgentView[], running: read
 /** Agents of different clusters that are configured to find each other. */
 function findOtherClusters(found: Findings, running: readonly AgentView[]): void {
   const known = running.filter(({ report }) => report?.cluster !== undefined);
-  const byCluster = grouped(known, ({ report }) => report?.cluster);
+  const byCluster = Map.groupBy(known, ({ report }) => report?.cluster);
   if (byCluster.size < 2) return;
   const parts = [...byCluster].map(([cluster, those]) => `${names(those)} to ${cluster}`);
   found.problem(
@@ -159,7 +158,7 @@ function findOtherClusters(found: Findings, running: readonly AgentView[]): void
 
 /** Agents that run twice. */
 function findCopies(found: Findings, running: readonly AgentView[]): void {
-  for (const those of grouped(running, ({ id, report }) => `${id} ${report?.cluster}`).values()) {
+  for (const those of Map.groupBy(running, ({ id, report }) => `${id} ${report?.cluster}`).values()) {
     if (those.length < 2) continue;
     found.problem(
       `${those[0]?.id} runs more than once: at ${those.map(ownAddress).join(", ")}`,
@@ -175,8 +174,8 @@ function namesakeIds(running: readonly AgentView[]): ReadonlySet<string> {
 }
 
 function compareVersions(found: Findings, running: readonly AgentView[]): void {
-  const byVersion = grouped(running, ({ report }) => report?.version ?? "an earlier version");
-  const byWire = grouped(running, ({ report }) => report?.wireVersionMax ?? 1);
+  const byVersion = Map.groupBy(running, ({ report }) => report?.version ?? "an earlier version");
+  const byWire = Map.groupBy(running, ({ report }) => report?.wireVersionMax ?? 1);
   const upgrade = "Finish the upgrade, one agent at a time: docs/operations.md";
   if (byVersion.size > 1) {
     const parts = [...byVersion].map(([version, those]) => `${names(those)} ${version}`);
@@ -254,7 +253,7 @@ function shareGroup(pair: readonly [AgentView, AgentView], running: readonly Age
 
 /** If a group has ended on all its members, nothing else shows that it exists. */
 function findFailedGroups(found: Findings, running: readonly AgentView[]): void {
-  for (const [groups, those] of grouped(running, ({ report }) => groupList(report?.failedGroups ?? []))) {
+  for (const [groups, those] of Map.groupBy(running, ({ report }) => groupList(report?.failedGroups ?? []))) {
     if (groups === "") continue;
     found.problem(
       `an error has ended ${groups} on ${names(those)}`,

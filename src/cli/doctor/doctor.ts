@@ -27,7 +27,6 @@ import {
 } from "../../client/diagnosis/query-agents.ts";
 import { probeDisk, diskFindings } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
-import { grouped } from "../../platform/grouped.ts";
 import { countsOf, pageLines } from "./printed-findings.ts";
 import {
   checkDisk,
@@ -91,7 +90,7 @@ async function hookFindings(
 
 async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): Promise<readonly Finding[]> {
   const { folders, wrong } = foldersOf(options);
-  const findings = [...programFindings(process.versions.node), ...clockFindings(await watchClocks())];
+  const findings = [...programFindings(), ...clockFindings(await watchClocks())];
   tell("syncing a small file on the disk");
   findings.push(...(await diskFindingsOf(folders)), ...wrong);
   for (const folder of folders) {
@@ -149,7 +148,10 @@ function liarFindings(folders: readonly AgentFolder[]): readonly Finding[] {
     .flatMap(({ dataFolder }) => evidenceIn(dataFolder))
     .flatMap((file) => ("why" in file ? [] : [file]));
   // Each agent keeps its own proof, but one per member is enough.
-  for (const [accusation] of grouped(accusations, ({ group, accused }) => `${group} ${accused}`).values()) {
+  for (const [accusation] of Map.groupBy(
+    accusations,
+    ({ group, accused }) => `${group} ${accused}`,
+  ).values()) {
     if (accusation === undefined) continue;
     found.problem(
       accusationLine(accusation),
@@ -191,7 +193,7 @@ function foldersOf({ data, agent }: DoctorOptions): Folders {
 /** Checks each disk once, in the first folder on it. */
 async function diskFindingsOf(folders: readonly AgentFolder[]): Promise<Finding[]> {
   const present = folders.filter(({ dataFolder }) => existsSync(dataFolder));
-  const disks = grouped(present, ({ dataFolder }) => statSync(dataFolder).dev);
+  const disks = Map.groupBy(present, ({ dataFolder }) => statSync(dataFolder).dev);
   const findings: Finding[] = [];
   for (const those of disks.values()) {
     const [first] = those;

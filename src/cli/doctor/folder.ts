@@ -82,7 +82,7 @@ function checkParts(found: Findings, { dataFolder }: FolderPlace): boolean {
     readGroupsToJoin(dataFolder, identity.cluster);
     checkPeersFile(dataFolder);
     // It only reads, and throws as the agent's start would.
-    void new GroupMemory(dataFolder);
+    new GroupMemory(dataFolder);
     const { file } = readAgentFolder(dataFolder);
     requireSameFounders(dataFolder, identity.agent, file);
     if (file.agents.some((agent) => agent.id === identity.agent)) {

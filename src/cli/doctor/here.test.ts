@@ -1,19 +1,7 @@
-/** Findings about this machine: Node's version, and clocks. */
+/** Findings about this machine's clocks. */
 import { describe, expect, test, vi } from "vitest";
-import { clockFindings, programFindings, watchClocks } from "./here.ts";
+import { clockFindings, watchClocks } from "./here.ts";
 import { issuesIn } from "./test-views.ts";
-
-describe("Node", () => {
-  test.each(["20.19.0", "20.20.2", "22.2.0", "23.0.0", "30.0.0"])("%s is supported", (version) => {
-    expect(issuesIn(programFindings(version))).toEqual([]);
-  });
-
-  test.each(["18.20.0", "20.18.9", "21.7.3", "22.1.0"])("%s is not supported", (version) => {
-    expect(issuesIn(programFindings(version))[0]).toContain(
-      "it needs Node 20.19 or newer, except 21, 22.0 and 22.1",
-    );
-  });
-});
 
 describe("clocks", () => {
   test("that agree", () => {

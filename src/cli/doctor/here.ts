@@ -3,7 +3,6 @@ import { setTimeout } from "node:timers/promises";
 
 import { wireVersionMax, wireVersionMin } from "../../core/wire-version.ts";
 import { programVersion } from "../../platform/program-version.ts";
-import { isSupported, supportedNode } from "../../platform/supported-node.ts";
 import { duration } from "../../platform/numbers.ts";
 import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
 
@@ -14,11 +13,10 @@ const steppedMs = 20;
 /** Shorter pauses just mean a busy machine. */
 const stalledMs = 150;
 
-export function programFindings(node: string): readonly Finding[] {
+export function programFindings(): readonly Finding[] {
   const found = new Findings(of);
-  const what = `quorate ${programVersion} on Node ${node}, ${process.platform} ${process.arch}; wire protocol versions ${wireVersionMin} to ${wireVersionMax}`;
-  if (isSupported(node)) found.fine(what);
-  else found.problem(`${what}; it needs ${supportedNode}`, "Install a supported version of Node.");
+  const what = `quorate ${programVersion} on Node ${process.versions.node}, ${process.platform} ${process.arch}; wire protocol versions ${wireVersionMin} to ${wireVersionMax}`;
+  found.fine(what);
   return found.list;
 }
 

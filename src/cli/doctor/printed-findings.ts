@@ -2,7 +2,6 @@
 import type { Paint, Style } from "../terminal/colours.ts";
 import { counted } from "../../platform/numbers.ts";
 import type { Finding } from "../../client/diagnosis/findings.ts";
-import { grouped } from "../../platform/grouped.ts";
 
 const signs: Readonly<Record<Finding["level"], readonly [sign: string, style: Style]>> = {
   fine: ["✔", "green"],
@@ -21,7 +20,7 @@ export function countsOf(findings: readonly Finding[]): {
 
 export function pageLines(findings: readonly Finding[], paint: Paint): string[] {
   const lines: string[] = [];
-  for (const [part, those] of grouped(findings, ({ of }) => of)) {
+  for (const [part, those] of Map.groupBy(findings, ({ of }) => of)) {
     lines.push(paint("bold", part));
     for (const { level, what, toDo } of those) {
       const [sign, style] = signs[level];

@@ -1,5 +1,4 @@
 /** Reads the open tasks of a list in Markdown. */
-import { grouped } from "../../platform/grouped.ts";
 
 interface Item {
   readonly indent: number;
@@ -23,7 +22,7 @@ export function readTaskList(markdown: string): TaskList {
   const { items: all, hidden } = itemsIn(markdown);
   const wanted = all.some(({ isOpen }) => isOpen !== undefined) ? true : undefined;
   // Finished items count here, so that a task keeps its text when its twin is ticked off.
-  const twins = grouped(
+  const twins = Map.groupBy(
     all.filter(({ isOpen }) => isOpen === wanted || isOpen === false),
     textOf,
   );

@@ -69,7 +69,7 @@ function canStart({ options, kept }: RunPlan): boolean {
   const wanted = Object.keys(drawOptions(0, { profile: "light" }));
   if (wanted.some((option) => !Object.hasOwn(options, option))) return false;
   try {
-    void new Simulation(options, { kept });
+    new Simulation(options, { kept });
     return true;
   } catch {
     return false;

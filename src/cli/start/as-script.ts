@@ -1,5 +1,5 @@
 /**
- * Turns an ES module of our build into CommonJS, because Node 20 can cache compiled functions only for scripts. A second build would
+ * Turns an ES module of our build into CommonJS, because `node:vm` runs ES modules only behind a flag. A second build would
  * double the package's size.
  *
  * We know only the minified forms that Rolldown writes: `test/cli/start.test.ts` checks each file of the build. We read each imported

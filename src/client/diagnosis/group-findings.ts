@@ -21,7 +21,6 @@ import { aboutNamesake, namesakesIn, secondFounding } from "./namesakes.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { type Finding, Findings, names } from "./findings.ts";
 import { checkQuorum, findLostLearners, sizesIn, type Voters } from "./quorum-findings.ts";
-import { grouped } from "../../platform/grouped.ts";
 
 /** A member may lag this much under load. */
 const lagEntriesMax = 1000;
@@ -194,7 +193,7 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
       "Free some space there soon; the agent then continues by itself. Start it again if it has ended.",
     );
   }
-  for (const [why, those] of grouped(statuses, ({ status }) => status.snapshotFailure)) {
+  for (const [why, those] of Map.groupBy(statuses, ({ status }) => status.snapshotFailure)) {
     if (why === undefined) continue;
     const what = `a snapshot fails at ${names(those)}: ${why}`;
     found.warning(
@@ -228,7 +227,7 @@ function leftAlone(
 }
 
 function compareMechanisms(found: Findings, statuses: readonly MemberStatus[]): void {
-  const byMechanism = grouped(statuses, ({ status }) => status.mechanism);
+  const byMechanism = Map.groupBy(statuses, ({ status }) => status.mechanism);
   if (byMechanism.size < 2) return;
   const parts = [...byMechanism].map(([mechanism, those]) => `${names(those)}: ${mechanism}`);
   found.problem(
@@ -243,7 +242,7 @@ function compareLeaders(
   leader: KnownLeader | undefined,
   views: readonly AgentView[],
 ): void {
-  const leading = grouped(
+  const leading = Map.groupBy(
     statuses.filter(({ status }) => status.role === "leader"),
     ({ status }) => status.term,
   );
@@ -326,7 +325,7 @@ function findMembersWithoutGroup(
 }
 
 function compareMemberships(found: Findings, statuses: readonly MemberStatus[]): void {
-  const byMembers = grouped(statuses, ({ status }) =>
+  const byMembers = Map.groupBy(statuses, ({ status }) =>
     [...status.members, ...status.learners.map((id) => `${id} (learner)`)].toSorted().join(", "),
   );
   if (byMembers.size < 2) return compareQuorums(found, statuses);
@@ -358,7 +357,7 @@ function compareMemberships(found: Findings, statuses: readonly MemberStatus[]):
 
 /** For agents that agree about the members. */
 function compareQuorums(found: Findings, statuses: readonly MemberStatus[]): void {
-  const bySizes = grouped(statuses, ({ status: { members, quorums } }) => {
+  const bySizes = Map.groupBy(statuses, ({ status: { members, quorums } }) => {
     const store = quorumOf(members.length, quorums, "replication");
     return `${store} to store, ${quorumOf(members.length, quorums, "election")} to elect`;
   });
@@ -402,8 +401,8 @@ function findLag(
 
 /** Members that have applied the same entries must have the same state. Others can't be compared. */
 function compareDigests(found: Findings, statuses: readonly MemberStatus[]): void {
-  const byEntry = [...grouped(statuses, ({ status }) => status.applied)].map(([applied, those]) => {
-    return { applied, size: those.length, byDigest: grouped(those, ({ status }) => status.digest) };
+  const byEntry = [...Map.groupBy(statuses, ({ status }) => status.applied)].map(([applied, those]) => {
+    return { applied, size: those.length, byDigest: Map.groupBy(those, ({ status }) => status.digest) };
   });
   const different = byEntry.filter(({ byDigest }) => byDigest.size > 1);
   for (const { applied, byDigest } of different) {
@@ -464,7 +463,7 @@ function compareReplicas(found: Findings, statuses: readonly GroupStatus[]): voi
   if (replicas.length === 0) return;
   const { quorum, weak } = byzantineQuorum(members.length);
   const waiting = replicas.filter(({ isActive }) => !isActive);
-  for (const [view, those] of grouped(waiting, (replica) => replica.view)) {
+  for (const [view, those] of Map.groupBy(waiting, (replica) => replica.view)) {
     const next = members[(view - 1) % members.length] ?? "";
     found.warning(
       `${names(those)} changed to view ${view}, which ${next} starts once ${quorum} members have`,

@@ -185,7 +185,9 @@ describe("a lease", () => {
     });
     expect(briefly).toBeUndefined();
     expect(await during(100, bob.leases.get("deploy"))).toMatchObject({ holders: [] });
-    const taken = await sleeps(async () => void (await during(100, bob.leases.acquire("deploy"))));
+    const taken = await sleeps(async () => {
+      await during(100, bob.leases.acquire("deploy"));
+    });
     expect(taken).toBeUndefined();
     expect(await during(100, bob.leases.get("deploy"))).toMatchObject({ holders: [{ holder: "bob" }] });
   });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ByteWriter } from "../../core/bytes.ts";
 import { encodeCommand, writeCommandHeader } from "../../core/entry.ts";
@@ -9,10 +9,10 @@ import { encodeCommandEnvelope } from "../../state/index.ts";
 const plain = { machine: "m", write: writeBytes };
 
 describe("the command encoder", () => {
-  test("encodes the same bytes as the encoders of envelope and entry", () => {
+  test("encodes the same bytes as the encoders of envelope and entry", async () => {
     const encoder = new CommandEncoder("ann");
     const id = fc.string({ maxLength: 20 }).filter((text) => new TextEncoder().encode(text).byteLength <= 64);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom("", "map", "größe"),
         id,

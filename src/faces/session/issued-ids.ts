@@ -11,7 +11,7 @@ const clustersById = new Map<string, Set<string>>();
 export function noteIssued({ group, cluster }: Gateway, { requestId }: QuorateError): void {
   if (cluster === undefined || requestId?.startsWith("@") !== true) return;
   const key = `${group} ${requestId}`;
-  clustersById.set(key, (clustersById.get(key) ?? new Set<string>()).add(cluster));
+  clustersById.getOrInsert(key, new Set()).add(cluster);
   if (clustersById.size > idsMax) clustersById.delete(clustersById.keys().next().value!);
 }
 

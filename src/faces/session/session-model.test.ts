@@ -1,5 +1,5 @@
 import { equal, notEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { QuorateError } from "../../core/errors.ts";
 import { checkCall } from "../options.ts";
@@ -186,7 +186,7 @@ function expected(fate: Made["fate"], isApplied: boolean): boolean {
 
 test("every command is applied exactly once and in order, whatever is lost, repeated, torn, refused, interrupted, aborted or closed", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.integer({ min: 1 }),
       fc.boolean(),
       fc.array(step, { maxLength: 100 }),

@@ -1,16 +1,16 @@
 import { deepEqual, equal } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SessionWindow } from "./session-window.ts";
 
 describe("the window of a session", () => {
-  test("maps sequences to commands, and tracks the lowest unsettled one", () => {
+  test("maps sequences to commands, and tracks the lowest unsettled one", async () => {
     const action = fc.oneof(
       { weight: 3, arbitrary: fc.constant({ kind: "add" as const }) },
       { weight: 3, arbitrary: fc.record({ kind: fc.constant("settle" as const), pick: fc.nat() }) },
       { weight: 1, arbitrary: fc.constant({ kind: "retract" as const }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 400 }), (actions) => {
         const window = new SessionWindow<number>(200);
         const model = new Map<number, number>();

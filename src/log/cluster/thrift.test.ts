@@ -6,7 +6,9 @@ import { type ClusterOptions, TestCluster, texts } from "./test-cluster.ts";
 /** Returns the number of messages of this kind that each follower got. */
 function write(cluster: TestCluster, count: number, text = "x", kind = "append"): number[] {
   const receivers: string[] = [];
-  cluster.onSent = ({ to, message }) => void (message.kind === kind && receivers.push(to));
+  cluster.onSent = ({ to, message }) => {
+    if (message.kind === kind) receivers.push(to);
+  };
   for (let done = 0; done < count; done++) {
     cluster.run(1);
     cluster.propose(cluster.agent(1), text);

@@ -234,7 +234,7 @@ export function ownCredentials(
 
 /** Undefined if the other side has shown no certificate. */
 export function partyAt(socket: TLSSocket): Party | undefined {
-  // Not `getPeerX509Certificate`, which leaks native memory on Node 20. Null if the socket is destroyed.
+  // Not `getPeerX509Certificate`, whose calls made the process grow. Null if the socket is destroyed.
   const raw = (socket.getPeerCertificate() as { readonly raw?: Buffer } | null)?.raw;
   return raw && partyOf(new X509Certificate(raw));
 }

@@ -38,7 +38,7 @@ export class Entrance {
     this.#entered = entered;
     // We reject nothing here: a missing proof is an objection, which we report when we answer the hello.
     const options = { ...credentials.options, requestCert: true, rejectUnauthorized: false };
-    // A server's default context ignores `allowPartialTrustChain` (Node 24, too). A context chosen by SNI honours it,
+    // A server's default context ignores `allowPartialTrustChain`. A context chosen by SNI honours it,
     // so `dial` sends a server name.
     const SNICallback: TlsOptions["SNICallback"] = (name, give) =>
       give(null, (name === dialledName ? undefined : forBrowsers?.contextFor(name)) ?? credentials.context);

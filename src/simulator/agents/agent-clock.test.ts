@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Micros } from "../../core/ids.ts";
 import { AgentClock } from "./agent-clock.ts";
 import { EventQueue } from "../world/event-queue.ts";
 
 describe("an agent's clocks", () => {
-  it("a timer fires at most 1 µs early and 3 µs late by its own clock", () => {
+  it("a timer fires at most 1 µs early and 3 µs late by its own clock", async () => {
     const rate = fc.double({ min: 0.95, max: 1.05, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(
         rate,
         fc.nat(1e9),

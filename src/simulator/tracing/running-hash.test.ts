@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RunningHash } from "./running-hash.ts";
 
 function hashOf(values: readonly number[]): string {
@@ -9,8 +9,8 @@ function hashOf(values: readonly number[]): string {
 }
 
 describe("the running hash", () => {
-  it("differs if a number, the order or the length differs", () => {
-    fc.assert(
+  it("differs if a number, the order or the length differs", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.maxSafeNat(), { minLength: 1, maxLength: 600 }), fc.nat(), (values, which) => {
         const at = which % values.length;
         const changed = values.map((value, place) => (place === at ? value + 1 : value));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { TestClock } from "../../../test/support/journal.ts";
 import { Prng } from "../../core/prng.ts";
@@ -445,7 +445,7 @@ describe("faults", () => {
 });
 
 describe("a simulated disk", () => {
-  it("is deterministic for a seed", () => {
+  it("is deterministic for a seed", async () => {
     const life = (seed: number): string => {
       const { disk, clock } = stage(seed);
       const file = durableFile(disk, "a", 8192, 0);
@@ -458,7 +458,7 @@ describe("a simulated disk", () => {
       disk.crash();
       return `${story.join()} ${disk.contents("a").join()}`;
     };
-    fc.assert(fc.property(fc.nat(1000), (seed) => life(seed) === life(seed)));
+    await fc.assert(fc.property(fc.nat(1000), (seed) => life(seed) === life(seed)));
     expect(life(1)).not.toBe(life(2));
   });
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EventQueue } from "./event-queue.ts";
 
 describe("the queue of events", () => {
-  it("runs events by time, and at the same instant in the order in which they were scheduled", () => {
-    fc.assert(
+  it("runs events by time, and at the same instant in the order in which they were scheduled", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(20), { maxLength: 100 }), (delays) => {
         const events = new EventQueue();
         const happened: number[] = [];
