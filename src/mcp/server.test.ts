@@ -63,35 +63,40 @@ test("take_area reports the areas that it took, even if the group fails right af
   expect(await take.run({ areas: ["db:users"], intent: "Drop" }, context)).toContain("had some of this");
 });
 
-test.each([
-  [[true], 1],
-  [[true, true], 1],
-  [[true, false], 0],
-  [[false, true], 0],
-])(
-  "take_area calls that are cancelled after the grant (%j) release it %i times",
-  async (cancels, releases) => {
-    const lease = { areas: ["db:"], release: vi.fn<() => Promise<void>>().mockResolvedValue() };
-    const calls = cancels.map(() => new AbortController());
-    const held = new Map<string, unknown>();
-    const list = async (): Promise<unknown> => {
-      await new Promise((resolve) => setImmediate(resolve));
-      for (const [at, call] of calls.entries()) if (held.size > 0 && cancels[at] === true) call.abort();
-      return [];
-    };
-    const granted = new Promise((resolve) => setTimeout(resolve, 0)).then(list).then(() => lease);
-    const session = { state: { areas: { list } }, areas: held, areaLine: { wait: async () => granted } };
-    const tree = { cleanAmong: async () => new Set() };
-    const take = workTools.find(({ name }) => name === "take_area")!;
-    const input = { areas: ["db:"], intent: "Migrate", wait: true };
-    await Promise.all(
-      calls.map(async ({ signal }) =>
-        take.run(input, { session, tree, cancelled: signal } as unknown as ToolContext),
-      ),
-    );
-    expect([lease.release.mock.calls.length, held.size]).toEqual([releases, 1 - releases]);
-  },
-);
+test.each(
+  [[true], [true, true], [true, false], [false, true]].flatMap((cancels) =>
+    [true, false].map((wait) => ({ cancels, wait })),
+  ),
+)("take_area keeps an area unless all calls are cancelled after the grant: %j", async ({ cancels, wait }) => {
+  const unreleased = new Set<object>();
+  const grant = (): object => {
+    const lease = { areas: ["db:"], release: async () => void unreleased.delete(lease) };
+    unreleased.add(lease);
+    return lease;
+  };
+  const calls = cancels.map(() => new AbortController());
+  const held = new Map<string, unknown>();
+  const list = async (): Promise<unknown> => {
+    await new Promise((resolve) => setImmediate(resolve));
+    for (const [at, call] of calls.entries()) if (held.size > 0 && cancels[at] === true) call.abort();
+    return [];
+  };
+  // Calls that wait together get the same lease. Others get one each.
+  const shared = wait && grant();
+  const areaLine = { has: () => false, wait: async () => shared };
+  const tryAcquire = async () => ({ kind: "held", lease: grant() });
+  const session = { state: { areas: { list, tryAcquire } }, areas: held, areaLine };
+  const tree = { cleanAmong: async () => new Set() };
+  const take = workTools.find(({ name }) => name === "take_area")!;
+  const input = { areas: ["db:"], intent: "Migrate", wait };
+  await Promise.all(
+    calls.map(async ({ signal }) =>
+      take.run(input, { session, tree, cancelled: signal } as unknown as ToolContext),
+    ),
+  );
+  expect([...unreleased]).toEqual([...held.values()]);
+  expect(held.size).toBe(cancels.includes(false) ? 1 : 0);
+});
 
 test.each([
   [true, "No.", "Task 7 is done."],

@@ -33,13 +33,21 @@ const areas = v.pipe(
 );
 const queue = v.optional(text("The list of tasks"), "tasks");
 
-/** Calls that wait together get the same lease. We release it only if all of them are cancelled. */
-const callsByLease = new WeakMap<AreaLease, number>();
+/** How many calls for the same areas were not cancelled. They may share a lease, or each new lease replaces the one before. */
+const callsByLease = new WeakMap<AreaLease, { count: number }>();
 
-function countCalls(lease: AreaLease, change: 1 | -1): number {
-  const calls = (callsByLease.get(lease) ?? 0) + change;
-  callsByLease.set(lease, calls);
-  return calls;
+/** The model never gets the answer of a cancelled call. So we release the areas, unless another call has asked for them. */
+async function withdrawCall(
+  held: Map<string, AreaLease>,
+  key: string,
+  calls: { count: number },
+): Promise<string> {
+  const lease = held.get(key);
+  calls.count -= 1;
+  if (calls.count > 0 || lease === undefined || callsByLease.get(lease) !== calls) return wasCancelled;
+  held.delete(key);
+  await lease.release();
+  return wasCancelled;
 }
 
 function firstOf(lines: readonly string[]): readonly string[] {
@@ -123,19 +131,18 @@ export const workTools: readonly Tool[] = [
         const had = [...session.areas.values()].flatMap((own) => own.areas);
         const repeated = session.areas.get(key) ?? lease;
         session.areas.set(key, lease);
-        countCalls(lease, 1);
+        const calls = (repeated.remainingMs !== 0 && callsByLease.get(repeated)) || { count: 0 };
+        callsByLease.set(lease, calls);
+        calls.count += 1;
         // The areas are taken, so the call must not fail with "Nothing was done".
         const holders = await face.list().catch(() => []);
-        if (context.cancelled.aborted && repeated === lease && countCalls(lease, -1) === 0) {
-          if (session.areas.get(key) === lease) session.areas.delete(key);
-          return lease.release().then(() => wasCancelled);
-        }
         const rivals = inOtherWorktrees(holders, session.name, wanted);
         // Between worktrees the older token wins, so a repeat must not give it up.
         const isOldHeld = repeated.remainingMs > 0 && holders.some(({ token }) => token === repeated.token);
         const keepsOld = rivals.length > 0 && isOldHeld && session.areas.get(key) === lease;
         if (keepsOld) session.areas.set(key, repeated);
         if (repeated !== lease) await (keepsOld ? lease : repeated).release();
+        if (context.cancelled.aborted) return withdrawCall(session.areas, key, calls);
         return [
           `You have ${wanted.join(", ")}. Call leave_area when you are done there.`,
           ...(shared !== true && anyOverlap(had, wanted) ? [hadBefore] : []),
