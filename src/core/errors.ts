@@ -23,7 +23,7 @@ export const errorCodes = {
   LEASE_LOST: "The lease has ended, or may have: somebody else may hold it by now.",
   DEADLOCK: "Clients would wait for each other's areas in a circle.",
   SESSION_EXPIRED: "The session is no longer in the replicated table; what it had in flight is unknown.",
-  REJECTED: "The state machine refused the command by throwing.",
+  REJECTED: "The group refused the command, or the change of members.",
   DISK_FULL: "The data folder's disk has no room for another journal segment.",
   DATA_LOCKED: "Another process uses this data folder.",
   DATA_MISSING: "There is no data folder there.",

@@ -196,7 +196,8 @@ function orderFor(version: WireVersion): Layout<Order> {
     keys: constant(undefined),
     ifMembers: {
       write(ids, head, pieces) {
-        if (ids !== undefined && has(version, "order.ifMembers")) agentList.write(ids, head, pieces);
+        if (ids !== undefined && ids.length > 0 && has(version, "order.ifMembers"))
+          agentList.write(ids, head, pieces);
       },
       read: (head, pieces) => (head.remaining > 0 ? agentList.read(head, pieces) : undefined),
     },
