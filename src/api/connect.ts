@@ -144,7 +144,7 @@ export abstract class GroupHost implements Host {
 
   #share(group: GroupName, openGateway: () => AskingGateway): OpenGroup {
     const known = this.#groups.get(group);
-    if (known !== undefined) return known;
+    if (known?.shared.takesHandles === true) return known;
     const shared = new SharedGateway(openGateway(), () => {
       if (this.#groups.get(group) === opened) this.#groups.delete(group);
     });

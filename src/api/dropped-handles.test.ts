@@ -9,7 +9,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { ClientPool } from "../client/client-pool.ts";
-import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { RemoteGateway } from "../client/remote-gateway.ts";
 import { standardState } from "../faces/state-kinds.ts";
 import type { QuorateError } from "../core/errors.ts";
@@ -52,20 +51,22 @@ test("handles share one gateway, and give it up once all are dropped", async () 
   expect(new Set(closed.mock.contexts).size).toBe(1);
 });
 
-test("handles share one search while no agent answers, and each shortens its back-off", async () => {
-  const [opened, hurried] = [
-    vi.spyOn(ClientPool.prototype, "gateway"),
-    vi.spyOn(ReconnectDelays.prototype, "shorten"),
-  ];
-  const first = client.group();
-  await first.ready();
+test("while no agent answers, handles share a young search, and take no open session", async () => {
+  const opened = vi.spyOn(ClientPool.prototype, "gateway");
+  const startMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockReturnValue(startMs);
+  await using first = client.group();
+  await Promise.all([1, 2, 3].map(async (value) => client.group().state.map.put("key", value)));
   await agent.close();
-  await expect(first.state.map.get("key", { timeoutMs: 300 })).rejects.toMatchObject({
-    code: "CANNOT_CONNECT",
+  await expect.poll(() => (opened.mock.results[0]!.value as RemoteGateway).problem()).toBeDefined();
+  const signal = AbortSignal.timeout(50);
+  await expect(client.group().state.map.put("key", 4, { signal })).rejects.toMatchObject({
+    outcome: "notDone",
   });
-  for (let request = 0; request < 5; request++) client.group();
-  expect([opened.mock.calls.length, hurried.mock.calls.length]).toEqual([1, 5]);
-  await first.close();
+  expect(opened).toHaveBeenCalledTimes(1);
+  clock.mockReturnValue(startMs + 1000);
+  expect(client.group()).not.toBe(first);
+  expect(opened).toHaveBeenCalledTimes(2);
 });
 
 test("a dropped gossip handle is collected, unless a call waits", async () => {

@@ -116,11 +116,6 @@ export class AgentSearch {
     if (contact !== undefined) this.#drop(contact, withoutGroup(this.#group, contact.target, failure));
   }
 
-  /** Ends a long pause between rounds, and keeps the next ones short. */
-  hurry(): void {
-    if (this.#current === undefined && this.#backOff.shorten()) this.#seek();
-  }
-
   close(): void {
     this.#closed = true;
     clearTimeout(this.#retry);

@@ -189,10 +189,6 @@ export class RemoteGateway extends AskingGateway {
     return this.#search.problem;
   }
 
-  override hurry(): void {
-    this.#search.hurry();
-  }
-
   close(error?: QuorateError): void {
     if (this.#closed) return;
     this.#closed = true;

@@ -20,12 +20,15 @@ import { SessionRoutes } from "./session-routes.ts";
 
 /** A new handle asks for the status if it is older than this. Agents push only changes of leader and members. */
 const statusAgeMsMax = 100;
+/** In an outage, new handles begin at most one search in this time. */
+const youngMsMax = 500;
 
 export class SharedGateway {
   readonly #inner: AskingGateway;
   readonly #views = new SessionRoutes<GatewayView>();
   readonly #onClose: () => void;
-  #statusAtMs = performance.now();
+  readonly #openedAtMs = performance.now();
+  #statusAtMs = this.#openedAtMs;
 
   /** Closes `inner` with the last view. `onClose` is called then, or when `inner` closes by itself. */
   constructor(inner: AskingGateway, onClose: () => void) {
@@ -65,11 +68,18 @@ export class SharedGateway {
     });
   }
 
+  /**
+   * False once it has reached no agent for a while: a new gateway tries at once, and skips a silent agent sooner. A young one is
+   * shared anyway, because a search for each of 190 handles a second takes a whole core.
+   */
+  get takesHandles(): boolean {
+    return this.#inner.problem() === undefined || performance.now() - this.#openedAtMs < youngMsMax;
+  }
+
   /** The gateway of one handle. The handle must cancel its own questions before it closes the view. */
   view(): AskingGateway {
     const nowMs = performance.now();
-    if (this.#inner.problem() !== undefined) this.#inner.hurry?.();
-    else if (nowMs - this.#statusAtMs > statusAgeMsMax) {
+    if (nowMs - this.#statusAtMs > statusAgeMsMax) {
       this.#statusAtMs = nowMs;
       this.#inner.refreshStatus(() => {});
     }

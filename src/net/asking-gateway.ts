@@ -44,8 +44,6 @@ export abstract class AskingGateway implements Gateway {
   abstract now(done: (result: NowResult) => void): Cancel;
   abstract problem(): QuorateError | undefined;
   abstract close(): void;
-  /** Shortens the back-off of a search for an agent, because there is a new caller. */
-  hurry?(): void;
 
   /** `done` is called at most once, later, and never after a cancel. */
   abstract ask<Kind extends HubRequest>(

@@ -20,13 +20,6 @@ export class ReconnectDelays {
     return (++this.#count <= quick.count ? this.#quick : this.#slow).next();
   }
 
-  /** Returns to the short delays, but not to the first and shortest ones. True if the last delay was a long one. */
-  shorten(): boolean {
-    const wasSlow = this.#count > quick.count;
-    this.#count = 0;
-    return wasSlow;
-  }
-
   reset(): void {
     this.#count = 0;
     this.#quick.reset();

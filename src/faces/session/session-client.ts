@@ -534,9 +534,10 @@ export class SessionClient implements CommandOwner {
   /** Gives the session to a handle that has none, if it is idle and had an answer just now. */
   #passTo(next: SessionClient): boolean {
     if (next.#session !== 0 || next.#nonce !== 0 || next.#closed !== undefined) return false;
-    if (this.#session === 0 || this.#isWaiting || this.#queue.count > 0 || this.#handOver === "never")
-      return false;
-    if (this.#wasInterrupted || this.#clock.nowMs() - this.#heardMs > handOverMsMax) return false;
+    if (this.#session === 0 || this.#isWaiting || this.#queue.count > 0) return false;
+    // In an outage, a command without a session ends as not done. With one, its outcome would be unknown.
+    if (this.#wasInterrupted || this.#gateway.problem() !== undefined) return false;
+    if (this.#handOver === "never" || this.#clock.nowMs() - this.#heardMs > handOverMsMax) return false;
     this.#gateway.forgetSession?.(this.#session);
     [next.#session, this.#session] = [this.#session, 0];
     [next.#window, this.#window] = [this.#window, next.#window];
