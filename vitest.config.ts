@@ -21,15 +21,13 @@ const sources = {
 
 /**
  * Each file makes other code hot for a moment. By default, V8 spends much time on compiling it, collecting it, and compiling it
- * again. These flags are for Node 20 only: later versions refuse some of them. Large pages, other settings of `malloc`, and
- * more inlining each change the CPU time by 3 % at most.
+ * again. These flags save a tenth of the CPU time. They are for Node 26 only, because a later one may refuse them. Less inlining and
+ * Node's own loader instead of Vite's gain nothing.
  */
-const engineFlags = process.versions.node.startsWith("20.")
+const engineFlags = process.versions.node.startsWith("26.")
   ? [
-      // Optimize a little later, and more cheaply.
-      "--interrupt-budget=200000",
-      "--max-inlined-bytecode-size-cumulative=200",
-      "--no-turbo-loop-peeling",
+      // Leave more code to the cheaper of the two optimizers.
+      "--invocation-count-for-turbofan=30000",
       // Keep compiled code for the next file.
       "--no-flush-bytecode",
       "--retain-maps-for-n-gc=100",

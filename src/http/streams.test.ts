@@ -127,10 +127,12 @@ test.concurrent.for(["/v1/map/quiet", "/v1/map/nois", "/v1/leases/quiet", "/v1/g
   "the id of %s passes a write that it does not show",
   async (path) => {
     const { body } = await fetch(agent.url + path, { headers: { accept: "text/event-stream" } });
+    // Lock it at once: Node cancels an unread body when it collects the response.
+    const pieces = body!.pipeThrough(new TextDecoderStream());
     await agent.ask("PUT", "/v1/map/noise", 1);
     const { version } = await agent.ask("PUT", "/v1/map/noise", 2);
     let id = 0;
-    for await (const piece of body!.pipeThrough(new TextDecoderStream())) {
+    for await (const piece of pieces) {
       id = Number(/id: (\d+)-\w{8}\n\n$/.exec(piece)?.[1]);
       if (id > Number(version)) break;
     }
