@@ -1,7 +1,7 @@
-/** The hints and conditions of `quorate members`. `test/cli/members.test.ts` has the command on real processes. */
+/** The hints of `quorate members`. `test/cli/members.test.ts` has the command on real processes. */
 import { expect, test } from "vitest";
 import type { CommandFailure } from "./failure.ts";
-import { mustStay, refuseHalfTakeBack } from "./members.ts";
+import { refuseHalfTakeBack } from "./members.ts";
 
 test.each([
   [["a", "b", "e"], ["c", "d"], "members promote c d"],
@@ -11,13 +11,4 @@ test.each([
   expect(() => refuseHalfTakeBack(status as never, { e: "removed" })).toThrow(
     expect.toSatisfy(({ failure }: CommandFailure) => failure.hint.includes(command)),
   );
-});
-
-test.each([
-  [["a", "b", "c"], ["c"]],
-  [["a", "b", "e"], ["c"]],
-  [["a", "b"], []],
-])("with the plan %j, replacing c needs %j as members", (next, needed) => {
-  const change = { members: { c: "removed", d: "voter" }, addresses: {}, replaced: "c" };
-  expect(mustStay({ members: ["a", "b", "c"], next } as never, change as never)).toEqual(needed);
 });

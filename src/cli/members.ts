@@ -247,14 +247,12 @@ function changing<Given extends readonly unknown[]>(
 }
 
 /** The leader checks these members again, because another command may remove them after we have looked. */
-export function mustStay({ members: voters, next = voters }: Status, change: MembersRequest): string[] {
+function mustStay({ members: voters, next = voters }: Status, change: MembersRequest): string[] {
   const { members, addresses, here = [], replaced } = change;
-  const isLeaving = (id: string): boolean => voters.includes(id) && !next.includes(id);
-  // If its plain removal still waits, no other newcomer takes its place.
-  const isReplacedAlready = next.some((id) => !voters.includes(id));
-  if (replaced !== undefined) return isLeaving(replaced) && !isReplacedAlready ? [] : [replaced];
+  if (replaced !== undefined) return [replaced];
   const isAdded = (id: string): boolean => Object.hasOwn(addresses, id) || here.includes(id);
   // `promote` may take back a removal that still waits.
+  const isLeaving = (id: string): boolean => voters.includes(id) && !next.includes(id);
   return Object.keys(members).filter((id) => members[id] !== "removed" && !isAdded(id) && !isLeaving(id));
 }
 

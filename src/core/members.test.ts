@@ -112,6 +112,11 @@ describe("a change with a condition", () => {
     expect(outcome("a b c | learners d | next a b d", "-c +e", "c")).toBe("notMember");
   });
 
+  test("R109: a voter whose plain removal waits can be replaced, but not kept", () => {
+    expect(outcome("a b c | next a b", "-c +d", "c")).toBe("a b c | learners d | next a b d");
+    expect(outcome("a b c | next a b", "+c", "c")).toBe("notMember");
+  });
+
   test("R109: can be repeated while it is planned, and once it is done", () => {
     for (const from of ["a b c | learners d | next a b d", "a b d"])
       expect(outcome(from, "-c +d", "c")).toBe(from);

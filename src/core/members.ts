@@ -45,7 +45,7 @@ export interface MemberChange {
   readonly addresses?: ReadonlyMap<AgentId, Address>;
   /** Public keys of new members. Existing members keep theirs. */
   readonly keys?: ReadonlyMap<AgentId, Uint8Array>;
-  /** The change is refused if one of these agents is not a member, or is planned to leave (R109). */
+  /** The change is refused if one of these agents is not a member, or is planned to leave. R109 has the exceptions. */
   readonly ifMembers?: readonly AgentId[] | undefined;
 }
 
@@ -119,8 +119,14 @@ function plannedRole({ voters, learners, next }: Members, id: AgentId): MemberSt
 
 /** A change that is already planned or done passes, so that its caller can repeat it after a lost answer. */
 function meetsCondition(members: Members, { steps, ifMembers = noAgents }: MemberChange): boolean {
+  const { voters, next } = members;
+  // A voter whose plain removal still waits can be replaced: no other newcomer takes its place.
+  const isReplaceable = (id: AgentId): boolean =>
+    voters.includes(id) &&
+    next.every((planned) => voters.includes(planned)) &&
+    steps.some((step) => step.id === id && step.kind === "removed");
   return (
-    ifMembers.every((id) => plannedRole(members, id) !== "removed") ||
+    ifMembers.every((id) => plannedRole(members, id) !== "removed" || isReplaceable(id)) ||
     steps.every(({ id, kind }) => plannedRole(members, id) === kind)
   );
 }

@@ -33,7 +33,7 @@ export interface MemberOptions extends Pick<Call, "signal" | "timeoutMs"> {
   readonly addresses?: Readonly<Record<string, string>> | undefined;
   /**
    * Make the change only if these agents are members and are not leaving; otherwise reject with `REJECTED`. A change that is
-   * already planned or done succeeds. Agents that speak wire version 2 ignore this.
+   * already planned or done succeeds, and so does replacing a voter whose plain removal still waits. Agents that speak wire version 2 ignore this.
    */
   readonly ifMembers?: readonly string[] | undefined;
 }
