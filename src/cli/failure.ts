@@ -129,7 +129,10 @@ function exitCodeOf(error: QuorateError): ExitCode {
 
 /** Commander's messages begin with "error: ". */
 function fromCommander(error: CommanderError): Failure {
-  const text = error.message.replace(/^error: /, "");
+  // It lists excess arguments, which may be a URL with a password, or a secret value.
+  const text = error.message
+    .replace(/^error: /, "")
+    .replace(/^(too many arguments.*? but got \d+): .*/s, "$1.");
   const sentence = text.slice(0, 1).toUpperCase() + text.slice(1);
   return usageFailure(
     /[.?!]$/.test(sentence) ? sentence : `${sentence}.`,

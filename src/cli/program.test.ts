@@ -35,3 +35,9 @@ test("a database in QUORATE_DATA concerns only commands that use that variable",
   expect(await outputOf("tour", "byzantine", "--file", "no-such-file")).toContain("no such file");
   expect(await outputOf("down")).toContain("not for a data folder in a database");
 });
+
+test("excess arguments are counted, and not shown", async () => {
+  const output = await outputOf("put", "password", "my", "secret", "words");
+  expect(output).toContain("but got 4.");
+  expect(output).not.toContain("secret");
+});
