@@ -80,7 +80,7 @@ export interface Machine<
 /**
  * Defines a custom state machine. Its functions run on every agent and must be deterministic. So they must not use a
  * clock or random numbers (the context has both), the locale (`localeCompare`, `toLocaleString`, `Intl`), the time zone
- * (`getHours`; `getUTCHours` is fine), the environment, files or the network. `runStateMachineTests` of
+ * (`getHours`; `getUTCHours` is fine), the environment, files, the network, or the text of Node's own errors. `runStateMachineTests` of
  * `quorate/testing` detects most violations. Copy a shared default before you store and change it (`{ ...defaults }`), or you change the default.
  *
  * Returns its argument, typed: the types of `state` and arguments are inferred from the machine alone (`NoInfer`).
