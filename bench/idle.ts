@@ -45,8 +45,8 @@ interface Count {
 const ids = ["a", "b", "c", "d"];
 const script = fileURLToPath(new URL("idle-agent.mjs", import.meta.url));
 const secondsToSleepMax = 120;
-/** V8 goes on optimizing the start's hot code for a while, which must not count as idle cost. */
-const secondsToSettle = 10;
+/** V8 goes on optimizing the start's hot code, and shrinks its heap once, after 30 s. That must not count as idle cost. */
+const secondsToSettle = 35;
 const writes = 20;
 
 export async function benchIdle(

@@ -1,6 +1,6 @@
 /**
  * Writes small JSON values straight into bytes, and reads the simplest of them. Commands, answers and rows of leases and queues
- * are such values, and the engine takes up to twice as long for them. Anything else falls back to `JSON`: escapes, characters
+ * are such values, and the engine takes 1.5 to 2 times as long for flat ones. Anything else falls back to `JSON`: escapes, characters
  * beyond ASCII, fractions, negative numbers.
  */
 import { decodeName, decodeText } from "./text.ts";

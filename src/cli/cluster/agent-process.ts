@@ -56,7 +56,7 @@ export function requestIn(message: unknown): ParentRequest | undefined {
  * V8 lets young objects grow to 48 MB before it collects most of them. A quarter of that is as fast for an agent, whose objects are
  * short-lived, and saves over 20 MB under load. With less, HTTP gets slower: each request allocates 14 KB.
  *
- * More inlining and larger memory pages gain nothing. A heap that grows threefold gives 9 % more writes at 1,000 callers for
+ * More inlining, larger memory pages, `--turbolev` and fewer helper threads gain nothing. A heap that grows threefold gives 9 % more writes at 1,000 callers for
  * 13 MB. `MALLOC_ARENA_MAX=1` in the environment saves 13 MB.
  */
 export const agentNodeFlags: readonly string[] = ["--max-semi-space-size=4"];
