@@ -17,6 +17,13 @@ const inOrder = (model: Model): VersionedRecord[] =>
 const copies = (records: Iterable<VersionedRecord>): VersionedRecord[] =>
   Array.from(records, ({ version, record }) => ({ version, record: record.slice() }));
 
+/** One by one: for two long lists that differ, Node's `deepEqual` takes all memory to describe the difference. */
+function assertRecords(records: Iterable<VersionedRecord>, expected: readonly VersionedRecord[]): void {
+  const found = copies(records);
+  assert.equal(found.length, expected.length);
+  for (const [at, record] of found.entries()) assert.deepEqual(record, expected[at]);
+}
+
 function sumOf(model: Model): HashSum {
   const sum = new HashSum();
   for (const { version, record } of model.values()) {
@@ -107,9 +114,9 @@ describe("the records of a map", () => {
       }
       if (round % 2 === 0) records = runToEnd(readRecords(records.snapshot(), fixedHashKey));
       records.checkInvariants();
-      assert.deepEqual(copies(records.from("")), inOrder(model));
+      assertRecords(records.from(""), inOrder(model));
     }
-    for (const { view, held } of frozen) assert.deepEqual(copies(view), held);
+    for (const { view, held } of frozen) assertRecords(view, held);
   });
 
   it("allocate little for a snapshot that only claims to have many", () => {
