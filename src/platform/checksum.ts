@@ -1,10 +1,11 @@
 /** The fastest CRC-32: zlib for long inputs, the tables of `core` for short ones, where a native call would cost more. */
-import { crc32 as nativeCrc32 } from "node:zlib";
+import * as zlib from "node:zlib";
 import { crc32Range } from "../core/checksum.ts";
 import { requireNode } from "./supported-node.ts";
 
-// Every entry point for Node loads this file.
+// Not imported by name, because an old Node would then fail with an obscure error.
 requireNode();
+const { crc32: nativeCrc32 } = zlib;
 
 const nativeFromBytes = 256;
 

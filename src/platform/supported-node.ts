@@ -5,6 +5,7 @@ export function unsupportedNodeMessage(): string | undefined {
   if ("getOrInsert" in Map.prototype) return undefined;
   return `Quorate needs Node 26 or newer. This is Node ${process.versions.node}.`;
 }
+
 /** Throws an error without a stack, so that users of the package see just the message. */
 export function requireNode(): void {
   const complaint = unsupportedNodeMessage();

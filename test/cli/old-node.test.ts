@@ -1,4 +1,4 @@
-/** Goal: an unsupported version of Node gives a message with the required versions, and no stack. Method: the current Node, without a feature that Node 24 lacks. */
+/** Goal: an unsupported version of Node gives a message with the required versions, and no stack. Method: the current Node, without features that Node 18 lacks. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -9,7 +9,14 @@ const sentence = `Quorate needs Node 26 or newer. This is Node ${process.version
 
 test("both a command and a program that imports the package say so", async () => {
   await using place = new Workplace();
-  writeFileSync("old.cjs", "delete Map.prototype.getOrInsert;");
+  writeFileSync(
+    "old.cjs",
+    `delete Map.prototype.getOrInsert;
+    delete require("zlib").crc32;
+    require("module").syncBuiltinESMExports();
+    for (const name of ["isWellFormed", "toWellFormed"]) delete String.prototype[name];
+    for (const name of ["toSorted", "toReversed", "toSpliced", "with"]) delete Array.prototype[name];`,
+  );
   const environment = { NODE_OPTIONS: `--require ${JSON.stringify(join(place.folder, "old.cjs"))}` };
   expect(await place.runProcess(["status"], "", environment)).toEqual({
     code: 1,

@@ -53,7 +53,7 @@ export function installIn(folder: string): void {
 /** Compiles each program as its own file, `block-0.ts` and so on. Returns the compiler's errors. */
 export function compileAll(folder: string, programs: readonly string[]): string {
   const options =
-    "--module nodenext --target es2022 --lib es2025,esnext.disposable --strict --skipLibCheck --types node";
+    "--module nodenext --target es2022 --lib es2023,esnext.disposable --strict --skipLibCheck --types node";
   const files = programs.map((_, at) => `block-${at}.ts`);
   for (const [at, file] of files.entries()) writeFileSync(join(folder, file), programs[at] ?? "");
   const compiler = join(root, "node_modules/typescript/bin/tsc");

@@ -35,6 +35,7 @@ const samples = [
   { path: "docs/a.md", text: "# A\ntrailing \n" },
   { path: "src/a.ts", text: "\tconst a = 1;\n" },
   { path: "src/raft/index.ts", text: 'export * from "./raft.ts";\n' },
+  { path: "src/a.ts", text: "const a = AbortSignal.any([b, AbortSignal.timeout(1)]);\n" },
   { path: "src/a.ts", text: "export const a = await b();\n" },
   { path: "src/a.ts", text: "a();\n".repeat(601) },
   { path: "package-lock.json", text: '"resolved": "https://packages.example.com/a.tgz"\n' },

@@ -14,6 +14,7 @@ const muffledTest = new RegExp(
   `\\b(test|it|describe|suite)(\\.\\w+)*\\.(${["only", "skip", "to" + "do"].join("|")})\\b`,
 );
 const machinePath = new RegExp(`(?<![\\w.:~-])/(${["wo" + "rk", "ro" + "ot"].join("|")})/`);
+const collectedTimeout = /AbortSignal\.any\(.*AbortSignal\.timeout\(/;
 const exportAll = /^export (type )?\*/;
 const topLevelAwait = /^(export )?((const|let|var) .*= )?(await\b|for await\b)/;
 
@@ -25,6 +26,7 @@ const lineRules: readonly { readonly name: string; readonly only: RegExp; readon
   { name: "a path of one machine", only: /./, wrong: machinePath },
   { name: "tab or trailing blank", only: /\.(m?ts|mjs|md)$/, wrong: /\t|[ \t]$/ },
   { name: "an index exports by name", only: /^src\/.*index\.ts$/, wrong: exportAll },
+  { name: "a signal with a timeout: use endsWithin", only: /^src\//, wrong: collectedTimeout },
   { name: "no await at top level in src", only: /^src\/.*(?<!\.test)\.ts$/, wrong: topLevelAwait },
 ];
 
