@@ -44,20 +44,8 @@ export async function bundledDeclarations(names) {
     if (file.type !== "chunk") return [];
     // The bundler marks each part with its path in our cache, which tells users nothing.
     const text = file.code.replaceAll(/^(?:\/\/(?:#| \.cache).*)?\n|^ +/gm, "");
-    const source = input[file.name];
-    return [{ path: join("dist", file.fileName), text: source ? withTypeExports(text, source) : text }];
+    return [{ path: join("dist", file.fileName), text }];
   });
-}
-
-/**
- * In some entry points, the plugin drops `type` from the exports. A class that is exported only as a type would then compile as a value, and fail to load.
- * @param {string} text @param {string} source The path of the compiler's declarations of this entry point.
- */
-function withTypeExports(text, source) {
-  const marked = readFileSync(source, "utf8").match(/(?<=export |[{,] )type (?:\{[^}]*\}|\w+)/g) ?? [];
-  const types = new Set(marked.join(" ").match(/\w+/g));
-  const mark = (/** @type {string} */ item) => (types.has(item) ? `type ${item}` : item);
-  return text.replace(/(?<=^export \{ ).*(?= \};$)/m, (list) => list.split(", ").map(mark).join(", "));
 }
 
 /** @param {string} target @param {string} importer */

@@ -43,7 +43,7 @@ const command = fc.record({
 });
 
 function fromHex(hex: string): Uint8Array {
-  return Uint8Array.from(hex.replaceAll(/\s/g, "").match(/../g)!, (pair) => Number.parseInt(pair, 16));
+  return Uint8Array.fromHex(hex.replaceAll(/\s/g, ""));
 }
 
 /** Entries from `first` on with these terms, and payloads of `payloadBytes` bytes. */

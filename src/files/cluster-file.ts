@@ -61,7 +61,7 @@ export function foundingText(founding: Founding, digest?: Uint8Array): string {
   const sizes = (["replication", "election"] as const).map((phase) =>
     quorumOf(voters.length, quorums, phase),
   );
-  return JSON.stringify([voters.toSorted(), founding.mechanism ?? "raft", sizes, digest && digest.toHex()]);
+  return JSON.stringify([voters.toSorted(), founding.mechanism ?? "raft", sizes, digest?.toHex()]);
 }
 
 /** The public keys in the file, by agent. Undefined if there are none. */

@@ -38,14 +38,7 @@ export function partsOf<State, Input, Output>(
   { partOf }: Model<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
 ): ReadonlyMap<string, readonly Operation<Input, Output>[]> {
-  const parts = new Map<string, Operation<Input, Output>[]>();
-  for (const operation of operations) {
-    const part = partOf?.(operation.input) ?? "";
-    const ofPart = parts.get(part);
-    if (ofPart === undefined) parts.set(part, [operation]);
-    else ofPart.push(operation);
-  }
-  return parts;
+  return Map.groupBy(operations, ({ input }) => partOf?.(input) ?? "");
 }
 
 function explained<State, Input, Output>(

@@ -14,14 +14,8 @@ export class OpenOperations<Input, Output> {
   readonly none: CountsByKind;
 
   constructor(operations: readonly Operation<Input, Output>[]) {
-    const kinds = new Map<unknown, Operation<Input, Output>[]>();
-    for (const operation of operations.toSorted((a, b) => a.called - b.called)) {
-      const sameness = equalityKey(operation.input);
-      const kind = kinds.get(sameness);
-      if (kind === undefined) kinds.set(sameness, [operation]);
-      else kind.push(operation);
-    }
-    this.kinds = [...kinds.values()];
+    const byCall = operations.toSorted((a, b) => a.called - b.called);
+    this.kinds = [...Map.groupBy(byCall, ({ input }) => equalityKey(input)).values()];
     this.none = this.kinds.map(() => 0);
   }
 
