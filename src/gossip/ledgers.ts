@@ -46,7 +46,13 @@ export class Ledgers {
     return result;
   }
 
+  /**
+   * A copy begins with a whole ledger. We keep no empty copy: anti-entropy would not send it to its writer, so no later life
+   * would record it as copied, and we would keep it for as long as the writer is a member.
+   */
   apply(delta: Delta): DeltaResult {
+    if (delta.through === 0) return "known";
+    if (delta.from > 0 && this.get(delta) === undefined) return "gap";
     const ledger = this.open(delta.writer, delta.generation);
     return ledger === undefined ? "known" : this.update(ledger, () => ledger.apply(delta));
   }

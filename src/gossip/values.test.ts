@@ -260,6 +260,20 @@ describe("G8: after a restart, an agent", () => {
     expect(agents.of("b").ledgers.count).toBe(1);
   });
 
+  test.each([
+    ["starts after entries that it lacks", 1],
+    ["is empty", 0],
+  ])("leaves no ledger at a peer whose only delta of it %s", (_, from) => {
+    const agents = three();
+    agents.change("a", "last/k", set(1));
+    agents.change("a", "last/l", set(2));
+    const delta = agents.of("a").own!.since(from);
+    agents.restart("a");
+    agents.of("b").take(from === 0 ? { ...delta, through: 0, entries: [] } : delta, agents.now);
+    agents.pass(hourMs);
+    expect(agents.of("b").ledgers.count).toBe(0);
+  });
+
   test("also copies entries that only an absent agent had, though it has withdrawn its own since", () => {
     const agents = three();
     agents.change("a", "last/k", set("first"));

@@ -34,6 +34,10 @@ describe("a fleet in a storm", () => {
     expect([agent.stalledUntil, agent.overloadedUntil]).toEqual([ends, ends]);
   });
 
+  test("keeps no ledger of a life whose first entries reached no peer", () => {
+    expect(playFleet({ seed: 37112882649464 }).failure).toBeUndefined();
+  });
+
   test("gives the same run for the same seed, and another run for another seed", () => {
     const [first, again, other] = [5, 5, 6].map((seed) => playFleet({ seed, agents: 8 }));
     expect(again).toEqual(first);
