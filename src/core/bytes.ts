@@ -1,7 +1,6 @@
 /** Reads and writes little-endian numbers without allocating objects. 8-byte numbers stay below 2^53, where JavaScript is exact. */
 import { assert } from "./assert.ts";
 import { MalformedError } from "./errors.ts";
-import { notWritten, putSmallJson } from "./small-json.ts";
 import { decodeText, encodeTextInto, utf8BytesMax } from "./text.ts";
 
 export const emptyBytes: Uint8Array = new Uint8Array(0);
@@ -175,10 +174,7 @@ export class ByteWriter {
 
   /** Writes plain data as JSON in UTF-8, without its length. */
   json(plain: unknown): this {
-    const end = putSmallJson(plain, this.#bytes, this.#length);
-    if (end === notWritten) return this.characters(JSON.stringify(plain));
-    this.#length = end;
-    return this;
+    return this.characters(JSON.stringify(plain));
   }
 
   zeros(byteLength: number): this {

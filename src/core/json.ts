@@ -6,7 +6,7 @@ import { isPlain, thrownMessage } from "./arguments.ts";
 import type { ByteWriter } from "./bytes.ts";
 import { MalformedError, notDone, QuorateError } from "./errors.ts";
 import { limits } from "./limits.ts";
-import { decodeText, encodeText, isWellFormed } from "./text.ts";
+import { decodeText, encodeText } from "./text.ts";
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
@@ -129,18 +129,9 @@ export function checkedJson(value: unknown): Json {
   return plain;
 }
 
-const quote = 0x22;
-const controlCharacter = /[^ -\uffff]/;
-
-/** Most strings need no escapes. Four separate checks take half as long as one regular expression. */
-function needsEscapes(text: string): boolean {
-  return text.includes('"') || text.includes("\\") || controlCharacter.test(text) || !isWellFormed(text);
-}
-
 /** Writes plain data as JSON. */
 export function writeJson(writer: ByteWriter, plain: Json): void {
-  if (typeof plain !== "string" || needsEscapes(plain)) writer.json(plain);
-  else writer.uint8(quote).characters(plain).uint8(quote);
+  writer.json(plain);
 }
 
 /** `cause`: a {@link NotPlainError}, or what a getter or proxy of the user has thrown. */

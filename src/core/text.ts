@@ -28,7 +28,7 @@ const shortCharactersMax: number = short.length / utf8BytesMax;
 const shortViews: Uint8Array[] = [];
 
 /** Up to this length, a loop over ASCII characters is faster than a call of the encoder or decoder. */
-const loopedCharactersMax = 64;
+const loopedCharactersMax = 36;
 const asciiMax = 0x7f;
 const notAscii = /[\u0080-\uffff]/;
 
@@ -105,6 +105,7 @@ function asciiAt(bytes: Uint8Array, from: number, length: number): string | unde
   return String.fromCharCode.apply(null, codes);
 }
 
+const recentNameBytesMax = 64;
 const recentNames = Array.from({ length: 256 }, () => "");
 
 /**
@@ -113,7 +114,7 @@ const recentNames = Array.from({ length: 256 }, () => "");
  */
 export function decodeName(bytes: Uint8Array, from: number, to: number): string {
   const length = to - from;
-  if (length === 0 || length > loopedCharactersMax) return decodeText(bytes, from, to);
+  if (length === 0 || length > recentNameBytesMax) return decodeText(bytes, from, to);
   const place = (length + 7 * bytes[from]! + 31 * bytes[to - 1]!) % recentNames.length;
   const recent = recentNames[place]!;
   let same = 0;

@@ -8,7 +8,7 @@ import {
   type StateMachine,
 } from "../core/index.ts";
 import { decodeName } from "../core/text.ts";
-import { flatObjectAt } from "../core/small-json.ts";
+import { flatObjectAt } from "../core/flat-json.ts";
 import { type Json, jsonAt, writeJson } from "../core/json.ts";
 
 export interface MachineCall {
