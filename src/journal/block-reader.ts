@@ -19,7 +19,7 @@ export function* recoveredRecords(group: JournalGroup, from: number): Generator<
 }
 
 /** A larger block gets memory of its own. */
-const reusedBytes = 262_144;
+const reusedBytesMax = 262_144;
 
 /** A part of a segment. */
 interface Stretch {
@@ -35,7 +35,7 @@ export class BlockReader {
   #last: { readonly place: BlockPlace; readonly bytes: Uint8Array } | undefined;
   #ahead: Stretch | undefined;
   /** For single blocks. A thousand groups may each want a few bytes of the same ones. */
-  #reused: Uint8Array | undefined;
+  #reused = emptyBytes;
 
   constructor(checksum: Checksum) {
     this.#checksum = checksum;
@@ -44,7 +44,7 @@ export class BlockReader {
   /** The run's valid records from `from` on. Throws `DATA_CORRUPT` if the block is damaged. */
   *records(run: RunPlace, from: number): Generator<NumberedRecord> {
     const view = this.#blockAt(run.block).subarray(run.at, run.at + run.byteLength);
-    const bytes = view.buffer === this.#reused?.buffer ? view.slice() : view;
+    const bytes = view.buffer === this.#reused.buffer ? view.slice() : view;
     yield* recordsOf(bytes, run.base, Math.max(run.first, from), run.last);
   }
 
@@ -61,9 +61,10 @@ export class BlockReader {
   }
 
   #readAlone({ segment, at, length }: BlockPlace): Uint8Array {
-    if (length > reusedBytes) return read(segment, at, length);
+    if (length > reusedBytesMax) return read(segment, at, length);
     this.#last = undefined;
-    const bytes = (this.#reused ??= new Uint8Array(reusedBytes)).subarray(0, length);
+    if (this.#reused.length < length) this.#reused = new Uint8Array(Math.min(2 * length, reusedBytesMax));
+    const bytes = this.#reused.subarray(0, length);
     return bytes.subarray(0, segment.file.read(at, bytes));
   }
 
