@@ -31,8 +31,10 @@ export class RunningHash {
     else if (typeof data === "boolean") this.add(Number(data));
     else if (typeof data === "string") for (let at = 0; at < data.length; at++) this.add(data.charCodeAt(at));
     else if (data instanceof Uint8Array) this.add(crc32(data));
-    else if (typeof data === "object" && data !== null)
-      for (const part of isIterable(data) ? data : Object.values(data)) this.addAll(part);
+    else if (typeof data !== "object" || data === null) return;
+    else if (isIterable(data)) for (const part of data) this.addAll(part);
+    // oxlint-disable-next-line guard-for-in -- plain data inherits nothing, and `Object.values` is slow
+    else for (const key in data) this.addAll(data[key as keyof object]);
   }
 
   /** 16 hexadecimal digits. */

@@ -1,8 +1,5 @@
 /** Simulated time, as a queue of events. Simultaneous events run first in, first out, so a run depends only on its seed. */
 import { assert } from "../../core/assert.ts";
-import { never, type Micros } from "../../core/ids.ts";
-import { Queue } from "../../core/queue.ts";
-import { DeadlineHeap, type Timed } from "../../driver/heap.ts";
 
 export interface Scheduled {
   readonly time: number;
@@ -11,17 +8,11 @@ export interface Scheduled {
   task: (() => void) | undefined;
 }
 
-/** All events of one instant, in order. */
-interface Instant extends Timed {
-  readonly events: Queue<Scheduled>;
-}
-
 export class EventQueue {
-  readonly #instants = new Map<number, Instant>();
-  readonly #heap = new DeadlineHeap<Instant>();
+  /** A binary heap. The driver's `DeadlineHeap` does not keep the order of equal times, and a queue for each time costs a tenth of a run. */
+  readonly #heap: Scheduled[] = [];
   #now = 0;
   #happened = 0;
-  #waiting = 0;
   #scheduled = 0;
 
   /** Microseconds since the run began. */
@@ -30,7 +21,7 @@ export class EventQueue {
   }
 
   get waiting(): number {
-    return this.#waiting;
+    return this.#heap.length;
   }
 
   /** Number of events that have run. */
@@ -42,14 +33,7 @@ export class EventQueue {
   after(delayMicros: number, task: () => void): Scheduled {
     assert(delayMicros >= 0, "an event can't be in the past");
     const event: Scheduled = { time: this.#now + Math.ceil(delayMicros), order: this.#scheduled++, task };
-    let instant = this.#instants.get(event.time);
-    if (instant === undefined) {
-      instant = { deadline: never, heapPosition: -1, events: new Queue() };
-      this.#instants.set(event.time, instant);
-      this.#heap.set(instant, event.time as Micros);
-    }
-    instant.events.push(event);
-    this.#waiting += 1;
+    this.#rise(event, this.#heap.length);
     return event;
   }
 
@@ -67,15 +51,9 @@ export class EventQueue {
 
   /** Runs the next event. Returns false if there is none. */
   step(): boolean {
-    const instant = this.#heap.first();
-    const event = instant?.events.take();
-    if (instant === undefined || event === undefined) return false;
+    const event = this.#takeFirst();
+    if (event === undefined) return false;
     this.#now = event.time;
-    this.#waiting -= 1;
-    if (instant.events.count === 0) {
-      this.#heap.remove(instant);
-      this.#instants.delete(event.time);
-    }
     const { task } = event;
     event.task = undefined;
     if (task === undefined) return true;
@@ -83,4 +61,33 @@ export class EventQueue {
     task();
     return true;
   }
+
+  /** Moves the gap at the root down to a leaf, and fills it with the last event. */
+  #takeFirst(): Scheduled | undefined {
+    const heap = this.#heap;
+    const last = heap.pop();
+    if (last === undefined || heap.length === 0) return last;
+    const first = heap[0];
+    let gap = 0;
+    for (let child = 1; child < heap.length; child = 2 * gap + 1) {
+      if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child += 1;
+      heap[gap] = heap[child]!;
+      gap = child;
+    }
+    this.#rise(last, gap);
+    return first;
+  }
+
+  /** Puts the event into the gap at `from`, or above it. */
+  #rise(event: Scheduled, from: number): void {
+    const heap = this.#heap;
+    let gap = from;
+    for (; gap > 0 && isBefore(event, heap[(gap - 1) >> 1]!); gap = (gap - 1) >> 1)
+      heap[gap] = heap[(gap - 1) >> 1]!;
+    heap[gap] = event;
+  }
+}
+
+function isBefore(one: Scheduled, other: Scheduled): boolean {
+  return one.time < other.time || (one.time === other.time && one.order < other.order);
 }
