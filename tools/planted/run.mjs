@@ -54,13 +54,16 @@ async function resultsOf({ file, test, title, mechanism = "raft" }, change) {
 /** The result for a bug: `caught`, or why not. @param {PlantedBug} bug */
 async function outcome(bug) {
   if (changedSource(bug) === undefined) return `its original text must occur exactly once in ${bug.file}`;
-  const errors = (await resultsOf(bug, bug)).flatMap((result) => result.errors ?? []);
+  const results = await resultsOf(bug, bug);
+  const errors = results.flatMap((result) => result.errors ?? []);
   const without = (await resultsOf(bug, undefined)).map(({ state }) => state);
   if (without.includes("failed")) return "its test also fails without it";
   if (!without.includes("passed")) return "no test of that title ran";
   if (errors.some(({ name }) => name === "ReferenceError"))
     return "it uses a name that the code does not have";
-  return errors.length > 0 ? "caught" : "survived";
+  if (errors.length > 0) return "caught";
+  const hasEnded = results.length > 0 && results.every(({ state }) => state === "passed");
+  return hasEnded ? "survived" : "its test did not end: the file did not load, or the worker died";
 }
 
 let missed = 0;
