@@ -19,7 +19,7 @@ import { assert } from "../core/assert.ts";
 import { emptyBytes, readUint32, writeUint32, writeUint53 } from "../core/bytes.ts";
 import { MalformedError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
-import { encodeText } from "../core/text.ts";
+import { decodeName, encodeText } from "../core/text.ts";
 import { wireVersionMax, type WireVersion } from "../core/wire-version.ts";
 import type { Layout } from "../log/layout.ts";
 import { checksumRange } from "../platform/checksum.ts";
@@ -199,16 +199,13 @@ export function decodeFrame(bytes: Uint8Array, start: number, length: number): F
   };
 }
 
-/** Names are ASCII, so a name is read character by character. */
 function decodeGroup(bytes: Uint8Array, from: number, length: number): string {
   if (length > groupBytesMax) throw new MalformedError("a group's name is longer than 64 bytes");
-  let name = "";
   for (let offset = from; offset < from + length; offset++) {
     const code = bytes[offset] ?? 0;
     if (code < 0x21 || code > 0x7e) throw new MalformedError("a group's name is not of printable characters");
-    name += String.fromCharCode(code);
   }
-  return name;
+  return decodeName(bytes, from, from + length);
 }
 
 const lengthGuessMax = 256 * 1024;
