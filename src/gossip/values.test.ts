@@ -260,18 +260,16 @@ describe("G8: after a restart, an agent", () => {
     expect(agents.of("b").ledgers.count).toBe(1);
   });
 
-  test.each([
-    ["starts after entries that it lacks", 1],
-    ["is empty", 0],
-  ])("leaves no ledger at a peer whose only delta of it %s", (_, from) => {
+  test("pitfall 66: G6: leaves no ledger at a peer that got only an empty delta of it, or only a later one", () => {
     const agents = three();
     agents.change("a", "last/k", set(1));
     agents.change("a", "last/l", set(2));
-    const delta = agents.of("a").own!.since(from);
+    const later = agents.of("a").own!.since(1);
     agents.restart("a");
-    agents.of("b").take(from === 0 ? { ...delta, through: 0, entries: [] } : delta, agents.now);
+    agents.of("b").take(later, agents.now);
+    agents.of("c").take({ ...later, from: 0, through: 0, entries: [] }, agents.now);
     agents.pass(hourMs);
-    expect(agents.of("b").ledgers.count).toBe(0);
+    expect(agents.names.map((name) => agents.of(name).ledgers.count)).toEqual([0, 0, 0]);
   });
 
   test("also copies entries that only an absent agent had, though it has withdrawn its own since", () => {

@@ -73,6 +73,10 @@ export class ValueWatch {
   disagreements(present: readonly FleetAgent[]): readonly string[] {
     const [first, ...others] = present;
     if (first === undefined) return [];
+    const keeper = present.find(({ core: { values } }) =>
+      [...values.ledgers.all()].some((ledger) => ledger.through === 0 && ledger !== values.own),
+    );
+    if (keeper !== undefined) return [`${keeper.id} keeps an empty copy of a ledger`];
     const contentsOf = ({ core: { values } }: FleetAgent): string =>
       [...values.keys()]
         .toSorted()

@@ -138,6 +138,16 @@ export const gossipStateBugs = [
     title: "pitfall 66: values that only it had written are forgotten, and not accepted again",
   },
   {
+    pitfall: 66,
+    bug: "a delta after a gap leaves an empty ledger, which nothing drops",
+    file: "src/gossip/ledgers.ts",
+    text: 'if (delta.from > 0 && this.get(delta) === undefined) return "gap";',
+    becomes: "",
+    test: valuesTest,
+    title:
+      "pitfall 66: G6: leaves no ledger at a peer that got only an empty delta of it, or only a later one",
+  },
+  {
     pitfall: 67,
     bug: "a write has the time of the clock, whatever its writer has read",
     file: "src/gossip/hybrid-clock.ts",
