@@ -272,6 +272,29 @@ describe("a file of decisions", () => {
     expect(await noteOf("Payments\nto,cents\nbob,5")).toBeUndefined();
   });
 
+  test.each([
+    ["Payments,May\nto,cents\nbob,5", "Line 1 is read as the header"],
+    ["Payments;May;all\nto;cents;why\nbob;-5,50;rent", "Line 1 is read as the header"],
+    ["Payments, May\nto, city\nbob, Rome", "Line 1 is read as the header"],
+    ["rename a, b\nship it, then rest", "With --text"],
+    ["name\nSmith,John\nDoe,Jane", "in line 2 are skipped"],
+    ["Tasks\r\n\r\nfix a,b\r\nship,rest", "in line 3 are skipped"],
+  ])("a header that may be a title or a line of a list is reported: %j", async (text, note) => {
+    await decisionsOf(text);
+    expect((await readDecisions(join(folder, "d.jsonl"))).note).toContain(note);
+  });
+
+  test.each([
+    "to,city\nbob,Rome\nann,Oslo",
+    "to,cents\nbob,\nann,5",
+    "key,value\na,x\nb,5",
+    "Cities\nid,city\nbob,Rome",
+    "id, city\nbob, Rome",
+    "Cities\n\n| to | city |\n|---|---|\n| bob | Rome |",
+  ])("a likely header is not reported: %j", async (text) => {
+    expect((await decisionsOf(text)).filter(({ note }) => note !== undefined)).toEqual([]);
+  });
+
   test("an id that the group would refuse is found before anything is proposed", async () => {
     expect((await errorOf("id,value\nann,1\n@bob,2")).message).toMatch(/^Line 3 .*starts with "@"/);
   });

@@ -39,6 +39,7 @@ export function* rowsOf(
   const { top, topLine, titleLines } = start;
   let header: Header | undefined;
   let rows = 0;
+  let previous: readonly string[] = [];
   /** A rule or a few rows have confirmed the header. */
   let isCertain = false;
   // Markdown pads its cells, and has a row of dashes below the header.
@@ -57,10 +58,11 @@ export function* rowsOf(
       if (isHeader(cells)) header = headerOf(cells, line, options);
       continue;
     }
-    const doubt = isCertain ? undefined : doubtAbout(header, cells, line, rows);
-    const note = skippedLines(header, titleLines, rows) ?? doubt;
+    const doubt = isCertain ? undefined : doubtAbout(header, cells, line, rows, previous);
+    const note = skippedLines(header, cells, line, rows, titleLines) ?? doubt;
     yield { line, cells: cellsBelow(header, cells, line, options), note };
     rows += 1;
+    previous = cells;
     if (rows === titleRowsMax) isCertain = true;
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
@@ -116,24 +118,50 @@ function has(cells: readonly string[], name: string): boolean {
   return cells.some((cell) => cell.trim().toLowerCase() === name);
 }
 
-/** A warning if the file may be a plain list, and the header one of its sentences. Those have a space after each comma. */
-function skippedLines({ line, isSpaced }: Header, titleLines: number, rowsAbove: number): string | undefined {
-  if (rowsAbove > 0 || titleLines <= (isSpaced ? 0 : 1)) return undefined;
-  return `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
+/** A warning if the file may be a plain list, and the header one of its lines. Sentences have a space after each comma. */
+function skippedLines(
+  header: Header,
+  cells: readonly string[],
+  line: number,
+  rowsAbove: number,
+  titleLines: number,
+): string | undefined {
+  // The first row of a list is right below the supposed header: a rule between them marks a table.
+  const mayBeList = header.isSpaced || (line === header.line + 1 && mayBeText(header, cells));
+  if (rowsAbove > 0 || titleLines <= (mayBeList ? 0 : 1)) return undefined;
+  return `The lines above the header in line ${header.line} are skipped. With --text, each line is a text.`;
 }
 
-/** A warning if the header may be a title: a row begins with `id`, or the first one follows a blank line or is spaced differently. */
+/**
+ * A warning if the header may be a title: a row begins with `id`, or the first one follows a blank line, is spaced differently,
+ * continues in sentences, or has words above the numbers of the second.
+ */
 function doubtAbout(
   header: Header,
   cells: readonly string[],
   line: number,
   rowsAbove: number,
+  previous: readonly string[],
 ): string | undefined {
   const isFirst = rowsAbove === 0;
+  const namesNumber = (name: string, at: number): boolean => /\p{L}/u.test(name) && isNumeric(cells[at]);
   const isDoubtful =
-    (isFirst && header.isSpaced && !cells.some((cell) => cell.startsWith(" "))) ||
+    (isFirst &&
+      header.isSpaced &&
+      (mayBeText(header, cells) || !cells.some((cell) => cell.startsWith(" ")))) ||
+    (rowsAbove === 1 && mayBeText(header, previous) && previous.some(namesNumber)) ||
     (!has(header.names, "id") && (has(cells.slice(0, 1), "id") || (isFirst && line > header.line + 1)));
-  return isDoubtful ? `Line ${header.line} is read as the header. If it is a title, remove it.` : undefined;
+  if (!isDoubtful) return undefined;
+  return `Line ${header.line} is read as the header. If it is a title, remove it. With --text, each line is a text.`;
+}
+
+/** Nothing tells the header from other text: it has no usual name, and the first row has no number. */
+function mayBeText({ names }: Header, firstRow: readonly string[]): boolean {
+  return !has(names, "id") && !has(names, "value") && !firstRow.some(isNumeric);
+}
+
+function isNumeric(cell = ""): boolean {
+  return /^\s*[-+]?\d/.test(cell);
 }
 
 /** Whether the row below a header only underlines it. */
