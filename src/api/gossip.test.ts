@@ -349,3 +349,26 @@ test("a merged value of null is not taken for an absent one", async () => {
   expect(await fleet.state.agreed.list()).toEqual([{ key: "model", value: null }]);
   expect(await fleet.state.agreed.get("model")).toBeNull();
 });
+
+test("each loop over values or status begins again", async (context) => {
+  const [fleet] = await inProcess(context);
+  await fleet.setValue("gpu0", 0.7);
+  await fleet.state.hits.add("home");
+  for (const items of [fleet.values(), fleet.state.hits.watch(), fleet.watch()]) {
+    const [first, second] = [items[Symbol.asyncIterator](), items[Symbol.asyncIterator]()];
+    expect(await first.next()).toMatchObject({ done: false });
+    await first.return?.();
+    expect(await second.next()).toMatchObject({ done: false });
+    await second.return?.();
+  }
+});
+
+test("values can also be read as a generator", async (context) => {
+  const [fleet] = await inProcess(context);
+  await Promise.all([fleet.setValue("a", 1), fleet.setValue("b", 2)]);
+  const values = fleet.values() as AsyncGenerator;
+  expect((await values.next()).value).toEqual({ key: "a", value: 1 });
+  expect((await values[Symbol.asyncIterator]().next()).value).toEqual({ key: "b", value: 2 });
+  await values.return(undefined);
+  expect(await values.next()).toMatchObject({ done: true });
+});

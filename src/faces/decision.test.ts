@@ -99,6 +99,14 @@ describe("the states of a decision", () => {
     expect(await collect(decision.states())).toEqual(whole);
   });
 
+  test("begin again in a second loop", async () => {
+    const { decision, decide } = controlled();
+    const states = decision.states();
+    decide("v");
+    expect(await collect(states)).toEqual(["pending", "decided"]);
+    expect(await collect(states)).toEqual(["pending", "decided"]);
+  });
+
   test("end with the answer: later reports are ignored", async () => {
     const { decision, see, decide, fail } = controlled();
     decide("v");

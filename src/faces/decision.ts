@@ -1,5 +1,6 @@
 import { canFollow, isSettled, type DecisionState, type ProgressState } from "../core/decision.ts";
 import { QuorateError } from "../core/errors.ts";
+import { restartable } from "./stream.ts";
 
 /** A proposal on its way to a decision, returned by `submit`. */
 export interface Decision<R> {
@@ -49,7 +50,11 @@ export class LogDecision<R> implements Decision<R> {
     return this.#result;
   }
 
-  async *states(): AsyncGenerator<DecisionState, void, undefined> {
+  states(): AsyncGenerator<DecisionState, void, undefined> {
+    return restartable(() => this.#states());
+  }
+
+  async *#states(): AsyncGenerator<DecisionState, void, undefined> {
     for (let position = 0; ; position++) {
       while (position >= this.#history.length) {
         if (this.#isOver) {

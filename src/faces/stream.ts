@@ -104,6 +104,21 @@ export function abortable<T>(read: (orLeft: OrLeft) => AsyncIterable<T>): AsyncG
   return items;
 }
 
+/** A generator that starts again for each loop after the first. Released programs may call its `next` without a loop. */
+export function restartable<T>(
+  start: () => AsyncGenerator<T, void, undefined>,
+): AsyncGenerator<T, void, undefined> {
+  const first = start();
+  const unused = [first];
+  return {
+    next: () => first.next(),
+    return: (value) => first.return(value),
+    throw: (error) => first.throw(error),
+    [Symbol.asyncDispose]: () => first[Symbol.asyncDispose](),
+    [Symbol.asyncIterator]: () => unused.pop() ?? start(),
+  };
+}
+
 /** Leaves `source` when the signal aborts, even while it waits. For a source that was made before the signal. */
 export function leftOn<T>(signal: AbortSignal, source: AsyncIterable<T>): AsyncIterable<T> {
   const items = source[Symbol.asyncIterator]();

@@ -4,7 +4,7 @@ import { setOwn, type Json, type Plain } from "../../core/json.ts";
 import type { FleetReport } from "../../net/fleet-wire.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import { checkCall, checkSignal, type Call } from "../options.ts";
-import { abortable } from "../stream.ts";
+import { abortable, restartable } from "../stream.ts";
 import type { SharedCall, SharedList, SharedRead, SharedSet, SharedWatch } from "./shared-options.ts";
 import {
   shared,
@@ -83,8 +83,9 @@ export class GossipHandle<S = StateKinds> implements Gossip<S> {
     return this.#report ?? unknownFleet;
   }
 
+  /** Ignores unknown options, since released programs may pass them. */
   watch({ signal }: WatchStatusOptions = {}): AsyncIterable<FleetStatus> {
-    return abortable((orLeft) => this.#reports(orLeft(checkSignal(signal))));
+    return restartable(() => abortable((orLeft) => this.#reports(orLeft(checkSignal(signal)))));
   }
 
   async *#reports(signal: AbortSignal): AsyncGenerator<FleetStatus, undefined, undefined> {

@@ -8,7 +8,7 @@ import type { Mark, SharedChange } from "../../net/fleet-wire.ts";
 import { nodeFaceClock } from "../../platform/face-clock.ts";
 import { unlessEnded } from "../call.ts";
 import { countdown } from "../options.ts";
-import { abortable, type OrLeft } from "../stream.ts";
+import { abortable, restartable, type OrLeft } from "../stream.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import {
   checkSharedCall,
@@ -76,7 +76,7 @@ export class SharedSpace {
    * including deleted keys. Keys that it does not know are reported as ended.
    */
   watch(options: SharedWatch | undefined): AsyncIterable<SharedChange> {
-    return abortable((orLeft) => this.#changes(options, orLeft));
+    return restartable(() => abortable((orLeft) => this.#changes(options, orLeft)));
   }
 
   async *#changes(
