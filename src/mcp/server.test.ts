@@ -1,10 +1,11 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { SessionId } from "../coding/session-name.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
+import { areaFace } from "../faces/leases/area-face.ts";
 import { makeMachines } from "../faces/make-machines.ts";
 import { queueFace } from "../faces/queues/queue-face.ts";
 import { standardState } from "../faces/state-kinds.ts";
-import { SmallWorld } from "../faces/test-world.ts";
+import { type Participant, SmallWorld } from "../faces/test-world.ts";
 import { within } from "../platform/within.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { hostGone, ToolRunner, type McpOptions } from "./server.ts";
@@ -194,6 +195,67 @@ test.each([
   connection.mend();
   expect(await world.during(1000, run("task_done", { id }, session))).toMatch(words);
   await expect(run("task_done", { id }, session)).rejects.toThrow("not yours");
+});
+
+/** A model with a task, whose session has ended in an outage. The group's time leaves out that outage. */
+async function afterLongOutage(callsAtMs: readonly number[]) {
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const world = new SmallWorld(makeMachines({ ...standardState }));
+  const joined: Participant[] = [];
+  const open = async () => {
+    if (joined.some(({ connection }) => connection.isCut)) throw notDone("CANNOT_CONNECT", "No agent.", "");
+    const participant = world.join(`client-${joined.length}`);
+    participant.catchUp();
+    joined.push(participant);
+    const { client } = participant;
+    const state = { areas: areaFace(client, "areas"), queues: queueFace(client, "queues") };
+    return { log: { state }, [Symbol.asyncDispose]: async () => client.closeGracefully() };
+  };
+  const runner = new ToolRunner({ open, kind: "agent", waitMs: 20_000 } as unknown as McpOptions);
+  const pass = async (ms: number): Promise<void> => {
+    for (let leftMs = ms; leftMs > 0; leftMs -= 50)
+      await world.pass(50).then(() => vi.advanceTimersByTime(50));
+  };
+  const call = async (name: string, input: Record<string, unknown>, ms = 500): Promise<string> => {
+    const tool = workTools.find((each) => each.name === name)!;
+    const [{ text }] = await Promise.all([runner.call(tool, input, new AbortController().signal), pass(ms)]);
+    return text;
+  };
+  await call("add_tasks", { tasks: ["rename login"], queue: "tasks" });
+  const id = Number(/^Task (\d+) is yours/.exec(await call("next_task", { queue: "tasks" }))![1]);
+  const startMs = world.nowMs;
+  for (const { connection } of joined) connection.cut();
+  for (const atMs of callsAtMs) {
+    await pass(startMs + atMs - world.nowMs);
+    await call("unlock", { name: "merge" }, 10_000);
+  }
+  world.changeLeader();
+  for (const { connection } of joined) connection.mend();
+  return { id, call, pass };
+}
+
+test.each([[[22_000]], [[11_000, 22_000]]])(
+  "a task outlasts the session that an outage ends, with calls at %j ms",
+  async (callsAtMs) => {
+    const { id, call } = await afterLongOutage(callsAtMs);
+    expect(await call("task_done", { id })).toBe(`Task ${id} is done.`);
+    expect(await call("next_task", { queue: "tasks" })).toBe("tasks has no open tasks.");
+  },
+);
+
+test("the task of an ended session expires unless the model reports it", async () => {
+  const { id, call, pass } = await afterLongOutage([22_000]);
+  await pass(11_000);
+  expect(await call("task_done", { id })).toMatch(/^Too late/);
+  expect(await call("next_task", { queue: "tasks" })).toContain("attempt 2");
+});
+
+test("a model that gets its lost task again can give it back", async () => {
+  const { id, call, pass } = await afterLongOutage([22_000]);
+  await pass(11_000);
+  expect(await call("next_task", { queue: "tasks" })).toContain(`Task ${id} is yours`);
+  expect(await call("task_done", { id, failed: "No." })).toContain("is given back");
 });
 
 test.each(["vote_cast", "vote_result"])(

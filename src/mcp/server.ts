@@ -7,6 +7,7 @@ import type { Worktree } from "../coding/worktree.ts";
 import { thrownMessage } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import { isTemporary, isUnreachable } from "../faces/call.ts";
+import type { Task } from "../faces/queues/held-task.ts";
 import { processExists } from "../platform/process-exists.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { controllerUnder } from "../platform/signals.ts";
@@ -52,6 +53,7 @@ interface Answer {
 export class ToolRunner {
   readonly #options: McpOptions;
   readonly #runs = new Map<string, number>();
+  readonly #lostTasks = new Map<number, Task>();
   #session: Promise<ToolSession> | undefined;
   /** The session, once it is open. */
   #opened: ToolSession | undefined;
@@ -173,14 +175,22 @@ export class ToolRunner {
     const inClaude = kind === "claude" ? process.env["CLAUDE_CODE_SESSION_ID"] : undefined;
     const id = (this.#id ??= inClaude ?? randomUUID());
     const pid = inClaude === undefined ? undefined : process.ppid;
-    const opening = (this.#session ??= ToolSession.open(open, { kind, id, side: "server", pid }));
+    const opening = (this.#session ??= ToolSession.open(
+      open,
+      { kind, id, side: "server", pid },
+      this.#lostTasks,
+    ));
     const session = await opening.catch(async (error: unknown) => {
       if (this.#session === opening) this.#session = undefined;
       throw error;
     });
     await session.awaitRenewals();
     if (!session.isOver) return (this.#opened = session);
-    if (this.#session === opening) await this.close();
+    if (this.#session === opening) {
+      // Closing would give back its tasks, but the model may have finished them.
+      this.#lost.push(...session.takeLost());
+      await this.close();
+    }
     // The host may be gone, and then nothing would close a new session.
     cancelled.throwIfAborted();
     return this.#open(cancelled);

@@ -8,6 +8,7 @@ import { limits } from "../core/limits.ts";
 import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/leases/area-face.ts";
 import type { HeldLease, Lease } from "../faces/leases/held-lease.ts";
 import type { HeldTask, Task } from "../faces/queues/held-task.ts";
+import { moveLostTask } from "../faces/queues/queue-face.ts";
 import type { Faces, BuiltInState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
 import { sessionAreas } from "../faces/who.ts";
@@ -47,7 +48,7 @@ export class ToolSession {
   readonly locks: Map<string, Lease> = new Map();
   readonly tasks: Map<number, { readonly task: Task; readonly area: AreaLease | undefined }> = new Map();
   /** The model may still report them: the group knows whether another worker has had them since. */
-  readonly lostTasks: Map<number, Task> = new Map();
+  readonly lostTasks: Map<number, Task>;
   readonly gates: Map<string, OpenGate> = new Map();
   /** By a vote's name: `openedAt` of the vote that the model has seen. Another may take the name between its calls. */
   readonly votes: Map<string, number> = new Map();
@@ -65,14 +66,22 @@ export class ToolSession {
     log: Log<BuiltInState>,
     held: HeldName,
     connections: readonly AsyncDisposable[],
+    lostTasks: Map<number, Task>,
   ) {
     this.name = name;
     this.state = log.state;
     this.#held = held;
     this.#connections = connections;
+    this.lostTasks = lostTasks;
+    for (const task of lostTasks.values()) moveLostTask(task, log.state.queues);
   }
 
-  static async open(open: Open, id: SessionId): Promise<ToolSession> {
+  /** `lostTasks`: those of the same model's earlier sessions. This one takes them over, and adds its own. */
+  static async open(
+    open: Open,
+    id: SessionId,
+    lostTasks: Map<number, Task> = new Map(),
+  ): Promise<ToolSession> {
     const logs = new Map<string, Awaited<ReturnType<Open>>>();
     const logOf = async (name: string): Promise<Log<BuiltInState>> => {
       if (!logs.has(name)) logs.set(name, await open(name));
@@ -88,7 +97,7 @@ export class ToolSession {
           return tried.kind === "held" ? { lease: tried.lease, key, areas } : undefined;
         },
       });
-      return new ToolSession(name, await logOf(name), held, [...logs.values()].toReversed());
+      return new ToolSession(name, await logOf(name), held, [...logs.values()].toReversed(), lostTasks);
     } catch (error) {
       await Promise.all(Array.from(logs.values(), async (each) => each[Symbol.asyncDispose]()));
       throw error;

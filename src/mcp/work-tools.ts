@@ -204,6 +204,7 @@ export const workTools: readonly Tool[] = [
         return wasCancelled;
       }
       session.tasks.set(task.id, { task, area });
+      session.lostTasks.delete(task.id);
       const again = task.attempt > 1 ? ` This is attempt ${task.attempt}: check what was done before.` : "";
       return `Task ${task.id} is yours.${again} Call task_done with id ${task.id} when it is finished.\n${what}`;
     },

@@ -82,7 +82,7 @@ export class HeldTask<V extends Json> implements Task<V> {
   readonly key: string | undefined;
   readonly attempt: number;
   readonly token: number;
-  readonly #table: TableClient;
+  #table: TableClient;
   readonly #queue: string;
   readonly #ttlMs: number;
   #keepAlive: KeepAlive;
@@ -165,6 +165,11 @@ export class HeldTask<V extends Json> implements Task<V> {
     if (kept === undefined) return undefined;
     this.#keepAlive = kept;
     return this;
+  }
+
+  /** For a task that is over: from now on, another client of the group reports it. The group knows a claim by its token alone. */
+  moveTo(table: TableClient): void {
+    this.#table = table;
   }
 
   #keptFrom(askedAtMs: number): KeepAlive {

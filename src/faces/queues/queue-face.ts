@@ -16,7 +16,7 @@ import type { ClaimedTask } from "../../state/queues.ts";
 import { workerCheckMs } from "../../state/task-queue.ts";
 import { isNoSuchCall, tooOldError } from "../call.ts";
 import type { GroupClient } from "../group-client.ts";
-import type { Task } from "./held-task.ts";
+import type { HeldTask, Task } from "./held-task.ts";
 import {
   callChecks,
   checkCall,
@@ -101,9 +101,16 @@ const checkEnqueue = writeChecker("enqueue", '{ key: "customer-17" }', {
 
 type Table = TableClient<QueueState>;
 
+const tables = new WeakMap<object, Table>();
+
+/** Sends the `acknowledge` or `giveBack` of a lost task through `face`, so that its own client may close. */
+export function moveLostTask(task: Task, face: QueueFace): void {
+  (task as HeldTask<Json>).moveTo(tables.get(face)!);
+}
+
 export function queueFace<V extends Json>(client: GroupClient, machine: string): QueueFace<V> {
   const table: Table = new TableClient(client, machine, { of: "queue" });
-  return {
+  const face: QueueFace<V> = {
     enqueue: async (queue, value, options) => enqueue(table, queue, value, options),
     claim: async (queue, options) => new TaskClaim<V>(table, queue, options).wait(),
     work: async (queue, run, options) => {
@@ -163,6 +170,8 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
       return kind === "removed";
     },
   };
+  tables.set(face, table);
+  return face;
 }
 
 async function enqueue(
