@@ -1,4 +1,5 @@
 /** Holds a lease or task while a command runs. After the machine slept, we pause the command until the group confirms that we hold it. */
+import { addAbortListener } from "node:events";
 import type { Option } from "commander";
 
 import { badOption } from "../core/arguments.ts";
@@ -7,7 +8,7 @@ import { endsWithin } from "../platform/ends-within.ts";
 import { Suspender } from "./child.ts";
 import type { CommandContext } from "./context.ts";
 import { exitCodes } from "./failure.ts";
-import { untilInterrupted } from "./interrupts.ts";
+import { killers, repeatsIgnoredMs, untilInterrupted } from "./interrupts.ts";
 import { timeMs, timeOption } from "./options.ts";
 
 const confirmMsMax = 5000;
@@ -112,6 +113,22 @@ export class Hold<Held extends { readonly signal: AbortSignal }> {
     this.#wasInterrupted = again === undefined && later.some(({ aborted }) => aborted);
     return again;
   }
+}
+
+/**
+ * After an interrupt we still report how the command ended, and a stalled agent makes that slow. Until the result is disposed, this
+ * says so, once no command runs and a second interrupt counts. `what` completes "waits for the group to".
+ */
+export function explainSlowEnd(what: string, context: CommandContext): Disposable {
+  let telling: NodeJS.Timeout | undefined;
+  const tell = (): void => {
+    if (killers.size > 0) telling?.refresh();
+    else context.remark(`waits for the group to ${what}; a second Ctrl-C or signal ends quorate at once`);
+  };
+  const stack = new DisposableStack();
+  stack.use(addAbortListener(context.interrupts, () => (telling = setTimeout(tell, repeatsIgnoredMs))));
+  stack.defer(() => clearTimeout(telling));
+  return stack;
 }
 
 /** The time between SIGTERM and SIGKILL. The `AbortSignal` of a lease or task fires with a tenth of the TTL left; we allow half of that. */

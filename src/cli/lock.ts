@@ -11,7 +11,7 @@ import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { interruption, lostFailure, refusal } from "./failure.ts";
 import { type NamedOptions, newCommand, timeMs, wholeNumber, withCommands, withName } from "./options.ts";
-import { graceMsOf, Hold, ttlOption } from "./hold.ts";
+import { explainSlowEnd, graceMsOf, Hold, ttlOption } from "./hold.ts";
 import type { Paint } from "./terminal/colours.ts";
 import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
@@ -52,6 +52,7 @@ without the lease.`,
     withName(command).hook("preAction", makeOutputBlocking),
     async ({ log }, name: string, program: readonly string[], options: LockOptions) => {
       const lease = await acquire(log.state.leases, name, options, context);
+      using _ = explainSlowEnd("release the lease", context);
       const startedAtMs = performance.now();
       const held = new Hold(shownText(name), lease, regain, context);
       const { token, place } = lease;

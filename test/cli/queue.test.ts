@@ -166,6 +166,36 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     },
   );
 
+  test.for(["queue work mail", "queue work mail --once", "lock deploy", "once refund"])(
+    "%s says what it waits for after Ctrl-C while the agent stalls",
+    async (command) => {
+      await using place = new Workplace();
+      const { pids } = await place.up("--agents", "1");
+      await place.json(["queue", "enqueue", "mail", "a letter"]);
+      // It succeeds at Ctrl-C, so there is a result to report.
+      const script =
+        "process.on('SIGINT', () => process.exit(0)); console.log('runs'); setInterval(() => {}, 1e6)";
+      const running = place.start([
+        ...command.split(" "),
+        "--ttl",
+        "1min",
+        "--",
+        process.execPath,
+        "-e",
+        script,
+      ]);
+      await running.shows(/runs/);
+      for (const pid of pids) process.kill(pid, "SIGSTOP");
+      try {
+        running.child.kill("SIGINT");
+        await running.shows(/waits for the group to .*; a second Ctrl-C or signal ends quorate at once/);
+      } finally {
+        for (const pid of pids) process.kill(pid, "SIGCONT");
+      }
+      await running.exited;
+    },
+  );
+
   test("a task that was done but not acknowledged is reported, and never as not done", async () => {
     await using place = new Workplace();
     await place.serve();

@@ -22,7 +22,7 @@ import { CommandFailure, interruption, refusal, exitCodes, showFailure, withHint
 import { missingAt } from "../../state/gate-rows.ts";
 import { fitsGate } from "../../state/gate-rules.ts";
 import { untilInterrupted } from "../interrupts.ts";
-import { ttlOption } from "../hold.ts";
+import { explainSlowEnd, ttlOption } from "../hold.ts";
 import { type NamedOptions, newCommand, repeatedOption, timeMs, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
@@ -100,8 +100,10 @@ export function onceCommand(context: CommandContext): Command {
           gates.once(name, program, start, call),
           interruptedAfter(run, context),
         ]);
+        const explaining = explainSlowEnd("record how the action ended", context);
         // The command's output comes before our result or failure.
         await Promise.allSettled([outcome]);
+        explaining[Symbol.dispose]();
         await new Promise((resolve) => void output.end(resolve));
         return show(name, await outcome, context);
       } catch (error) {

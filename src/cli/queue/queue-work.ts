@@ -8,7 +8,7 @@ import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
-import { graceMsOf, Hold, ttlOption } from "../hold.ts";
+import { explainSlowEnd, graceMsOf, Hold, ttlOption } from "../hold.ts";
 import { type NamedOptions, newCommand, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
@@ -53,6 +53,7 @@ export function queueWorkCommand(context: CommandContext): Command {
       const { queues } = log.state;
       const { ttl: ttlMs, wait: timeoutMs, timeout: answerTimeoutMs } = options;
       const endedWith = (exitCode: number): string => `${program[0] ?? ""} ended with exit code ${exitCode}`;
+      using _ = explainSlowEnd("record how the task ended", context);
       // If our output has no reader any more, we stop. But first we acknowledge the task that is done.
       const unread = new AbortController();
       process.stdout.on("error", () => unread.abort());
