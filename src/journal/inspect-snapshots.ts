@@ -1,10 +1,11 @@
 /** Checks the snapshots in a folder without changing anything, for `quorate journal check`. */
+import { equalBytes } from "../core/bytes.ts";
 import type { Checksum } from "../core/checksum.ts";
 import { MalformedError } from "../core/errors.ts";
 import type { GroupName, LogIndex } from "../core/ids.ts";
 import type { Steps } from "../core/steps.ts";
 import type { Disk } from "./disk.ts";
-import { snapshotOfFile, type SnapshotFileName } from "./snapshot-format.ts";
+import { snapshotOfFile, type SnapshotFileName, type SnapshotName } from "./snapshot-format.ts";
 import { openSnapshot } from "./snapshot-reader.ts";
 
 export interface SnapshotReport {
@@ -17,14 +18,22 @@ export interface SnapshotReport {
   readonly state: "whole" | "damaged" | "unfinished" | "otherVersion";
 }
 
-/** Reports every snapshot, sorted by group and index. Reads all of them, one piece per step. */
-export function* inspectingSnapshots(disk: Disk, checksum: Checksum): Steps<SnapshotReport[]> {
+/** A snapshot that a group starts from, as the journal names it. */
+export type NeededSnapshot = Pick<SnapshotName, "group" | "index" | "digest">;
+
+/** Reports every snapshot, sorted by group and index. Reads one piece per step. One with another state than `needed` is damaged. */
+export function* inspectingSnapshots(
+  disk: Disk,
+  checksum: Checksum,
+  needed: readonly NeededSnapshot[] = [],
+): Steps<SnapshotReport[]> {
   const reports: SnapshotReport[] = [];
   for (const name of disk.list()) {
     const file = snapshotOfFile(name);
     if (file === undefined) continue;
     const { group, index, kind } = file;
-    const { bytes, state } = yield* inspectingFile(disk, file, checksum);
+    const digest = needed.find((one) => one.group === group && one.index === index)?.digest;
+    const { bytes, state } = yield* inspectingFile(disk, file, checksum, digest);
     reports.push({ name, group, index, bytes, state: kind === "whole" ? state : "unfinished" });
   }
   return reports.sort((a, b) => (a.group === b.group ? a.index - b.index : a.group < b.group ? -1 : 1));
@@ -34,6 +43,7 @@ function* inspectingFile(
   disk: Disk,
   file: SnapshotFileName,
   checksum: Checksum,
+  digest: Uint8Array | undefined,
 ): Steps<Pick<SnapshotReport, "bytes" | "state">> {
   const found = openSnapshot(disk, file, checksum);
   if (found.kind === "missing") return { bytes: 0, state: "unfinished" };
@@ -41,6 +51,8 @@ function* inspectingFile(
   const { reader } = found;
   const bytes = reader.file.byteLength();
   try {
+    if (digest !== undefined && !equalBytes(reader.snapshot.digest, digest))
+      return { bytes, state: "damaged" };
     for (const _ of reader.pieces()) yield;
     return { bytes, state: reader.surplusBytes === 0 ? "whole" : "damaged" };
   } catch (error) {

@@ -1,5 +1,5 @@
 /** Goal: `journal check` says whether the data on disk is sound. Method: real journals, with a flipped bit or missing files. */
-import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -113,6 +113,21 @@ describe("journal check", { timeout: 60_000 }, () => {
     expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
     await place.serve();
     expect(await place.run(["get", "k"])).toMatchObject({ stdout: "kept\n" });
+  });
+
+  test("a snapshot of another cluster is damaged, although it has the right name and checksums", async () => {
+    await using place = new Workplace();
+    for (const data of ["own", "other"]) {
+      await place.json(["up", "--detach", "--agents", "1", "--data", data]);
+      await place.json(["put", "k", data, "--data", data]);
+      await place.json(["backup", `${data}.snapshot`, "--data", data]);
+      await place.json(["down", "--data", data]);
+    }
+    cpSync("other/agent_1/snapshots", "own/agent_1/snapshots", { recursive: true });
+    expect(readdirSync("own/agent_1/snapshots")).toHaveLength(1);
+    const check = await place.run(["journal", "check", "--data", "own"]);
+    expect([check.code, check.stdout]).toEqual([1, expect.stringMatching(/main +\d+ .* DAMAGED/)]);
+    expect((await place.run(["doctor", "--data", "own"])).stdout).toContain("damaged: of main up to entry");
   });
 
   test("all journals are checked, even if one is lost, damaged or has no folder", async () => {

@@ -10,9 +10,10 @@ import {
   inspectJournal,
   inspectingSnapshots,
 } from "../../journal/index.ts";
+import type { NeededSnapshot } from "../../journal/inspect-snapshots.ts";
 import { DiskError } from "../../journal/disk.ts";
 import { notDone, unlessMalformed } from "../../core/errors.ts";
-import type { GroupName, LogIndex } from "../../core/ids.ts";
+import type { GroupName } from "../../core/ids.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { logCodecWith } from "../../log/codec.ts";
 import { pbftCodecWith } from "../../pbft/codec.ts";
@@ -42,6 +43,7 @@ interface Lost {
 const codecs = [logCodecWith(checksumRange), pbftCodecWith(checksumRange)] as const;
 
 type SnapshotPlace = Pick<SnapshotReport, "group" | "index">;
+type Base = Omit<NeededSnapshot, "group"> | undefined;
 
 /** The result of checking one agent's journal. */
 export interface CheckedJournal {
@@ -134,9 +136,11 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
   const isInUse = inUseBy !== undefined;
   const inspect = async (): Promise<Inspected> => inspectGroups(folder, journal, isInUse);
   const { report, needed, lastOf } = await inspect();
-  const snapshots = await snapshotsIn(snapshotFolderOf(folder));
+  const snapshots = await snapshotsIn(snapshotFolderOf(folder), needed);
   const finished = snapshots.filter(({ state }) => state !== "unfinished");
-  let missingSnapshots = needed.filter((place) => !isAmong(finished, place));
+  let missingSnapshots = needed
+    .filter((place) => !isAmong(finished, place))
+    .map(({ group, index }) => ({ group, index }));
   if (missingSnapshots.length > 0 && isInUse) {
     // The agent deletes a snapshot once its journal names a newer one. So it is missing only if the journal still names it.
     const later = await inspect();
@@ -151,7 +155,7 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
 interface Inspected {
   readonly report: JournalReport;
   /** The snapshots that groups start from. */
-  readonly needed: readonly SnapshotPlace[];
+  readonly needed: readonly NeededSnapshot[];
   readonly lastOf: ReadonlyMap<string, number>;
 }
 
@@ -165,13 +169,13 @@ async function inspectGroups(
   isInUse: boolean,
   tries = isInUse ? 5 : 1,
 ): Promise<Inspected> {
-  const needed: SnapshotPlace[] = [];
+  const needed: NeededSnapshot[] = [];
   const lastOf = new Map<string, number>();
   const note = (group: GroupName, records: Iterable<Uint8Array>): void => {
     try {
       const { snapshot, last } = boundsOf(records);
       lastOf.set(group, last);
-      if (snapshot !== undefined) needed.push({ group, index: snapshot });
+      if (snapshot !== undefined) needed.push({ group, ...snapshot });
     } catch (error) {
       // A running agent may recycle a segment between its scan and this read.
       if (!isInUse) throw error;
@@ -201,12 +205,12 @@ function requireEnds(folder: string, lastOf: ReadonlyMap<string, number>): void 
 }
 
 /**
- * The index of the snapshot that a group starts from, if any, and its highest entry; Infinity with pbft. The journal does not name the
+ * The snapshot that a group starts from, if any, and its highest entry; Infinity with pbft. The journal does not name the
  * mechanism, so we keep the codec that fits.
  */
-function boundsOf(records: Iterable<Uint8Array>): { snapshot: LogIndex | undefined; last: number } {
+function boundsOf(records: Iterable<Uint8Array>): { snapshot: Base; last: number } {
   let fitting: (typeof codecs)[number] | undefined;
-  let snapshot: LogIndex | undefined;
+  let snapshot: Base;
   let last = 0;
   for (const bytes of records) {
     fitting ??= codecs.find((codec) => unlessMalformed(() => codec.decodeRecord(bytes)));
@@ -214,7 +218,7 @@ function boundsOf(records: Iterable<Uint8Array>): { snapshot: LogIndex | undefin
     if (record?.kind === "entries") last = Math.max(last, record.run.last);
     else if (record?.kind === "base") {
       const { index } = "content" in record ? record.content : record;
-      snapshot = record.snapshot && index;
+      snapshot = record.snapshot && { index, digest: record.snapshot.digest };
       last = Math.max(last, index);
     }
   }
@@ -222,9 +226,12 @@ function boundsOf(records: Iterable<Uint8Array>): { snapshot: LogIndex | undefin
 }
 
 /** Folders of the first version have no snapshots. */
-async function snapshotsIn(folder: string): Promise<readonly SnapshotReport[]> {
+async function snapshotsIn(
+  folder: string,
+  needed: readonly NeededSnapshot[],
+): Promise<readonly SnapshotReport[]> {
   if (!existsSync(folder)) return [];
-  return withDisk(folder, async (disk) => inTurns(inspectingSnapshots(disk, checksum)));
+  return withDisk(folder, async (disk) => inTurns(inspectingSnapshots(disk, checksum, needed)));
 }
 
 async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>): Promise<T> {
