@@ -41,6 +41,14 @@ test.each([silent, unreached])("a lost quorum can be told from the problems that
   expect(findings.filter(({ level }) => level === "problem").map(isAboutQuorum)).toEqual([false, true]);
 });
 
+test("a leader that refuses our keys is known from the link of an agent here", () => {
+  const denied = notDone("DENIED", "It is not trusted.", "Give other keys.");
+  const refusing = ["a", "c"].map((id) => Object.assign(unreached(id), { denied }));
+  const findings = memberFindings("main", [running("b"), ...refusing]);
+  expect(issuesIn(findings)).toEqual([]);
+  expect(findings[0]?.what).toContain("a leads in term 3 according to b");
+});
+
 test("a voter whose program is too old for the group's rules counts as missing", () => {
   const upgraded = { report: { wireVersionMax: 3 }, status: { rules: { number: 2, kinds: {} } } };
   const old = running("c", { status: { last: 9, committed: 9, applied: 9 } });
@@ -506,7 +514,8 @@ test.each([silent("b", false), unreached("b")])(
   "an agent at $address that refuses our keys is not taken for stopped or cut off",
   (view) => {
     const denied = notDone("DENIED", "Its certificate has expired.", "Renew the keys.");
-    const views = [running("a", { status: { members: ["a", "b"] } }), { ...view, denied }];
+    const unlinked = running("a", { status: { members: ["a", "b"] }, report: { links: [] } });
+    const views = [unlinked, { ...view, denied }];
     const findings = [
       ...clusterFindings(views),
       ...groupFindings("main", views),

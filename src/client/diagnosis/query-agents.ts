@@ -278,14 +278,15 @@ export function linkedAgents({ links = [] }: StatusReport): readonly string[] {
 }
 
 /**
- * If we can't reach `id`: the remote agents that can. It may be running and deciding with them, so we never call it lost. Links
- * of local agents are ignored, because our own attempt is more recent.
+ * If we can't reach `id`: the agents that can. It may be running and deciding with them, so we never call it lost. Links of local
+ * agents count only if it has refused us. Otherwise our own attempt is more recent.
  */
 export function agentsReaching(id: string, views: readonly AgentView[]): readonly string[] {
   const isSeen = views.some((view) => view.id === id && (view.isLocal || view.report !== undefined));
   if (isSeen) return [];
+  const refusesUs = views.some((view) => view.id === id && view.denied !== undefined);
   return views
-    .filter(({ isLocal, report }) => !isLocal && report !== undefined && linkedAgents(report).includes(id))
+    .filter(({ isLocal, report }) => (refusesUs || !isLocal) && report && linkedAgents(report).includes(id))
     .map((view) => view.id);
 }
 
