@@ -111,6 +111,7 @@ describe("doctor", { timeout: 60_000 }, () => {
     const text = await place.run(["doctor"]);
     expect(text.stdout).toContain("✖ Its data is not here");
     expect(text.stdout).toContain(`      chmod 600 ${join(folder, "agent_3/key.pem")}`);
+    expect(text.stdout).toContain("See the problems above first. To start them: quorate up");
     expect(text.stderr).toBe("");
   });
 

@@ -67,7 +67,7 @@ test("recover --force refuses a folder of `Agent.init` while the other members r
 test("doctor advises no command to start a folder of `Agent.init`", async () => {
   await using place = new Workplace();
   Agent.init({ id: "a", dataDir: "a" });
-  expect((await place.run(["doctor", "--data", "a"])).stdout).toContain("Start them: run the program that");
+  expect((await place.run(["doctor", "--data", "a"])).stdout).toContain("start them: run the program that");
   rmSync(join("a", "journal"), { recursive: true });
   expect((await place.run(["doctor", "--data", "a"])).stdout).toMatch(/✖.*journal/);
 });

@@ -28,10 +28,10 @@ const aheadMsMax = 500;
 /** Generous: we read an agent's wall clock first and then its statuses, which takes seconds with thousands of groups. */
 const loggedAheadMsMax = 60_000;
 
-/** `start`: the command that starts the agents of this machine. */
+/** `start`: the advice on how to start the agents of this machine. */
 export function clusterFindings(
   views: readonly AgentView[],
-  start: string = "quorate up",
+  start: string = "Start them: quorate up",
 ): readonly Finding[] {
   const found = new Findings("agents");
   const running = views.filter(({ report }) => report !== undefined);
@@ -78,7 +78,7 @@ function explainSilence(found: Findings, views: readonly AgentView[], start: str
     const what = "none of them answers, so their groups were not checked";
     if (views.some(({ isHeld }) => isHeld === true))
       found.problem(what, "They run, but are busy or hang: try a longer --timeout, and see their logs.");
-    else found.warning(what, `Start them: ${start}`);
+    else found.warning(what, start);
     return;
   }
   for (const { id, address, why, denied } of views) {

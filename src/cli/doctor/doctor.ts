@@ -110,7 +110,9 @@ async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): P
   const views = (await queryAgents(places, timeoutMs, { group: allGroups, others })).map((view) =>
     isHere(view.id) ? { ...view, isLocal: true } : view,
   );
-  findings.push(...clusterFindings(views, startCommand(folders)));
+  const isSound = findings.every(({ level }) => level !== "problem");
+  const start = isSound ? "Start them" : "See the problems above first. To start them";
+  findings.push(...clusterFindings(views, `${start}: ${startCommand(folders)}`));
   for (const folder of folders)
     if (folder.lost === undefined) findings.push(...idleFolderFindings(folder, views));
   const groups = new Set(views.flatMap(({ groups: theirs }) => [...theirs.keys()]));
