@@ -124,38 +124,34 @@ export class Standby implements Disposable {
     const { path } = this.copy;
     const { journal: id, cluster } = readIdentity(path);
     const snapshots = snapshotsIn(path);
-    const disk = new NodeDisk(journalFolderOf(path), "read");
-    try {
-      const end = recoverJournal(disk, id, checksum, this.#fromSegment);
-      let whole = this.#fromSegment === 0 ? end : undefined;
-      this.#fromSegment = end.blocks.at(-1)?.segment.number ?? 0;
-      for (const name of names.map(groupName)) {
-        yield;
-        const own = snapshots.filter(({ group }) => group === name);
-        const applying = (group: WarmGroup): Steps<void> => {
-          const journal = group.continuesIn(end.groups.get(name))
-            ? end
-            : (whole ??= recoverJournal(disk, id, checksum));
-          return group.applying(
-            journal.groups.get(name),
-            own.map(({ index }) => index),
-          );
-        };
-        try {
-          const known = this.#groups.get(name);
-          if (known !== undefined) yield* applying(known);
-          const group = yield* this.#startingFrom(
-            own.findLast(({ kind }) => kind === "whole")?.index,
-            name,
-            cluster,
-          );
-          if (group !== known) yield* applying(group);
-        } catch (error) {
-          this.#fail(name, error as Error);
-        }
+    using disk = new NodeDisk(journalFolderOf(path), "read");
+    const end = recoverJournal(disk, id, checksum, this.#fromSegment);
+    let whole = this.#fromSegment === 0 ? end : undefined;
+    this.#fromSegment = end.blocks.at(-1)?.segment.number ?? 0;
+    for (const name of names.map(groupName)) {
+      yield;
+      const own = snapshots.filter(({ group }) => group === name);
+      const applying = (group: WarmGroup): Steps<void> => {
+        const journal = group.continuesIn(end.groups.get(name))
+          ? end
+          : (whole ??= recoverJournal(disk, id, checksum));
+        return group.applying(
+          journal.groups.get(name),
+          own.map(({ index }) => index),
+        );
+      };
+      try {
+        const known = this.#groups.get(name);
+        if (known !== undefined) yield* applying(known);
+        const group = yield* this.#startingFrom(
+          own.findLast(({ kind }) => kind === "whole")?.index,
+          name,
+          cluster,
+        );
+        if (group !== known) yield* applying(group);
+      } catch (error) {
+        this.#fail(name, error as Error);
       }
-    } finally {
-      disk.close();
     }
   }
 
@@ -163,18 +159,14 @@ export class Standby implements Disposable {
   *#startingFrom(snapshot: LogIndex | undefined, name: GroupName, cluster: Uint8Array): Steps<WarmGroup> {
     const known = this.#groups.get(name);
     if (snapshot === undefined || snapshot <= (known?.base ?? 0)) return known ?? this.#begin(name, cluster);
-    const disk = new NodeDisk(snapshotFolderOf(this.copy.path), "read");
-    try {
-      const found = openSnapshot(disk, { group: name, index: snapshot, kind: "whole" }, checksum);
-      // It has no header if it was deleted while we loaded it. A newer one follows.
-      if (found.kind !== "found") return known ?? this.#begin(name, cluster);
-      if (known?.adopt(found.reader.snapshot) === true) return known;
-      const group = this.#begin(name, cluster);
-      yield* group.restoring(found.reader);
-      return group;
-    } finally {
-      disk.close();
-    }
+    using disk = new NodeDisk(snapshotFolderOf(this.copy.path), "read");
+    const found = openSnapshot(disk, { group: name, index: snapshot, kind: "whole" }, checksum);
+    // It has no header if it was deleted while we loaded it. A newer one follows.
+    if (found.kind !== "found") return known ?? this.#begin(name, cluster);
+    if (known?.adopt(found.reader.snapshot) === true) return known;
+    const group = this.#begin(name, cluster);
+    yield* group.restoring(found.reader);
+    return group;
   }
 
   #begin(name: GroupName, cluster: Uint8Array): WarmGroup {

@@ -88,12 +88,8 @@ export function renewKey(path: string): void {
 /** Creates the journal together with the folder. An agent never starts without the journal that it had. */
 function beginJournalIn(path: string, identity: Identity): void {
   mkdirSync(path, { mode: 0o700 });
-  const disk = new NodeDisk(path);
-  try {
-    beginJournal(disk, identity.journal, checksum);
-  } finally {
-    disk.close();
-  }
+  using disk = new NodeDisk(path);
+  beginJournal(disk, identity.journal, checksum);
 }
 
 function writeIdentity(path: string, identity: Identity): void {

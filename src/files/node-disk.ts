@@ -128,6 +128,10 @@ export class NodeDisk implements Disk {
     this.#deleted.now();
     if (this.#folder !== undefined) closeSync(this.#folder);
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /**

@@ -235,12 +235,8 @@ async function snapshotsIn(
 }
 
 async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>): Promise<T> {
-  const disk = new NodeDisk(folder, "read");
-  try {
-    return await look(disk);
-  } finally {
-    disk.close();
-  }
+  using disk = new NodeDisk(folder, "read");
+  return await look(disk);
 }
 
 export const copySnapshot =

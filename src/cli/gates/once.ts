@@ -84,7 +84,7 @@ export function onceCommand(context: CommandContext): Command {
       const output = relayTo(context.json ? process.stderr : process.stdout);
       // The result must be stored, also if our output has no reader any more.
       process.stdout.on("error", () => {});
-      const telling = setTimeout(() => void showWaitReason(gates, name, run, context), silentMs);
+      using _telling = setTimeout(() => void showWaitReason(gates, name, run, context), silentMs);
       try {
         await refuseWithin(gates, name, { timeoutMs: options.timeout, signal: context.interrupts });
         const call = {
@@ -126,8 +126,6 @@ export function onceCommand(context: CommandContext): Command {
         // Not thrown, because the program's exit code must stay, also after Ctrl-C.
         showFailure(failure, context.printers.err, context.json);
         return run.exitCode;
-      } finally {
-        clearTimeout(telling);
       }
     },
   );
