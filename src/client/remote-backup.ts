@@ -156,12 +156,11 @@ export class RemoteBackup {
   async #inTime(piece: Promise<SnapshotPiece>, number: number, signal: AbortSignal): Promise<SnapshotPiece> {
     if (signal.aborted) throw abortedError();
     const over = controllerUnder(signal);
-    const late = new Promise<never>((_resolve, reject) => {
-      const timer = answerTimer(pieceMsMax, () => reject(stuck(this.#agent, number)));
-      over.signal.addEventListener("abort", () => {
-        timer.clear();
-        reject(abortedError());
-      });
+    const { promise: late, reject } = Promise.withResolvers<never>();
+    const timer = answerTimer(pieceMsMax, () => reject(stuck(this.#agent, number)));
+    over.signal.addEventListener("abort", () => {
+      timer.clear();
+      reject(abortedError());
     });
     return Promise.race([piece, late]).finally(() => over.abort());
   }

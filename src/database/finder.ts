@@ -95,14 +95,12 @@ export class Finder {
   /** Settles as `attempt` does, or rejects with `CANNOT_CONNECT` once another replica is active: a suspended one would keep us waiting. */
   async unlessMoved<T>(attempt: Promise<T>): Promise<T> {
     const { address } = this;
-    let timer: NodeJS.Timeout | undefined;
-    const moved = new Promise<never>((_resolve, reject) => {
-      timer = setInterval(() => {
-        this.refresh();
-        if (this.address !== address)
-          reject(notDone("CANNOT_CONNECT", `${address} is no longer active.`, "Try again."));
-      }, takeoverCheckMs).unref();
-    });
+    const { promise: moved, reject } = Promise.withResolvers<never>();
+    const timer = setInterval(() => {
+      this.refresh();
+      if (this.address !== address)
+        reject(notDone("CANNOT_CONNECT", `${address} is no longer active.`, "Try again."));
+    }, takeoverCheckMs).unref();
     return Promise.race([attempt, moved]).finally(() => clearInterval(timer));
   }
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { Queue } from "../core/queue.ts";
 import { nodeFaceClock } from "../platform/face-clock.ts";
-import { answerTimer, type Timer } from "../platform/timer.ts";
+import { answerTimer } from "../platform/timer.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 
 /** How long others wait for a writer that has gone silent. */
@@ -207,22 +207,20 @@ export class Writer {
     const holdsUntilMs = nodeFaceClock.passedMs() + leaseShare * head.leaseMs;
     // Others may see a shorter lease before we hear that it is stored.
     this.#holdsUntilMs = Math.min(this.#holdsUntilMs, holdsUntilMs);
-    let timer: Timer | undefined;
     this.#lastError = undefined;
-    const late = new Promise<never>((_resolve, reject) => {
-      const fail = (): void =>
-        reject(
-          this.#lastError ??
-            notDone(
-              "CANNOT_CONNECT",
-              `${this.engine.name} has not confirmed a write in time.`,
-              "Check the way to it, and whether it waits for a lock or a synchronous standby.",
-            ),
-        );
-      timer = answerTimer(Math.max(head.leaseMs, leaseMs) + graceMs, () => setImmediate(fail));
-    });
+    const { promise: late, reject } = Promise.withResolvers<never>();
+    const fail = (): void =>
+      reject(
+        this.#lastError ??
+          notDone(
+            "CANNOT_CONNECT",
+            `${this.engine.name} has not confirmed a write in time.`,
+            "Check the way to it, and whether it waits for a lock or a synchronous standby.",
+          ),
+      );
+    const timer = answerTimer(Math.max(head.leaseMs, leaseMs) + graceMs, () => setImmediate(fail));
     const isDone = await Promise.race([this.#attempt(expected, transaction, "first"), late]).finally(() =>
-      timer?.clear(),
+      timer.clear(),
     );
     if (isDone) this.#head = head;
     if (isDone && this.#failure === undefined) this.#holdsUntilMs = holdsUntilMs;

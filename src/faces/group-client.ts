@@ -7,7 +7,7 @@ import { NumberTable } from "../core/number-table.ts";
 import type { GatewayListener } from "../net/gateway.ts";
 import type { AskingGateway } from "../net/asking-gateway.ts";
 import { closedError } from "./call.ts";
-import { nodeFaceClock, type FaceClock, type FaceTimer } from "../platform/face-clock.ts";
+import { nodeFaceClock, type FaceClock } from "../platform/face-clock.ts";
 import { LastSeen } from "./session/last-seen.ts";
 import { QuestionSender } from "./session/questions.ts";
 import { SessionClient } from "./session/session-client.ts";
@@ -170,13 +170,11 @@ export class GroupClient {
   }
 
   async #waitOrTimeOut(work: Promise<unknown>): Promise<void> {
-    let timer: FaceTimer | undefined;
-    const timeOut = new Promise<void>((resolve) => {
-      timer = this.clock.after(closingMsMax, resolve);
-      timer.ref();
-    });
+    const { promise: timeOut, resolve } = Promise.withResolvers<void>();
+    const timer = this.clock.after(closingMsMax, resolve);
+    timer.ref();
     await Promise.race([timeOut, work]);
-    timer?.clear();
+    timer.clear();
   }
 
   /** Rejects all calls that wait. Idempotent. */

@@ -277,9 +277,8 @@ export class AgentProcess {
         if (this.#state === "running") resolve();
       });
     });
-    const silent = new Promise<void>((resolve) => {
-      this.#reportTimer = answerTimer(silentMsMax, resolve);
-    });
+    const { promise: silent, resolve: giveUp } = Promise.withResolvers<void>();
+    this.#reportTimer = answerTimer(silentMsMax, giveUp);
     await Promise.race([listening, this.#exited, silent]);
     this.#reportTimer?.clear();
     if (this.#state === "running") return;

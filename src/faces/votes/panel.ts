@@ -198,9 +198,8 @@ class Poll {
     const ending = new AbortController();
     const timer = timeoutMs === undefined ? undefined : answerTimer(timeoutMs, () => ending.abort());
     const over = ending.signal;
-    const late = new Promise<never>((_, reject) => {
-      over.addEventListener("abort", () => reject(new Error("no answer in time")));
-    });
+    const { promise: late, reject } = Promise.withResolvers<never>();
+    over.addEventListener("abort", () => reject(new Error("no answer in time")));
     const listener = { aborted: (): void => ending.abort(signal?.reason) };
     listenToAbort(signal, listener);
     try {
