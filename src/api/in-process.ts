@@ -159,8 +159,7 @@ class InProcessGroup {
     this.#options = options;
     this.#onGone = onGone;
     this.name = nameOf(options.mechanism, options.members);
-    this.#stopping = stoppingOf.get(options.network) ?? new Map<AgentId, Promise<void>>();
-    stoppingOf.set(options.network, this.#stopping);
+    this.#stopping = stoppingOf.getOrInsert(options.network, new Map());
     this.#members = new Map(options.members.map((id) => [id, new Member(id, this.#stopping.get(id))]));
     // Check all options before anything is created.
     makeMachines(options.kinds);

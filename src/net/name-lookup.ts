@@ -16,12 +16,11 @@ export function inTurn(
   return (host, options, done) => {
     const question = JSON.stringify([host, options]);
     // Calls that ask again for a name share the answer, so that the queue is never longer than the list of names.
-    const before = underWay.get(question);
-    const answer = before ?? last.then(async () => lookup(host, options));
-    if (before === undefined) {
-      underWay.set(question, answer);
-      last = answer.catch(() => {}).then(() => underWay.delete(question));
-    }
+    const answer = underWay.getOrInsertComputed(question, () => {
+      const asked = last.then(async () => lookup(host, options));
+      last = asked.catch(() => {}).then(() => underWay.delete(question));
+      return asked;
+    });
     answer.then(
       (found) => (Array.isArray(found) ? done(null, found) : done(null, found.address, found.family)),
       (error: NodeJS.ErrnoException) => done(error, ""),

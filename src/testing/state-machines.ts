@@ -321,10 +321,9 @@ const machineTests: MachineTests = {
       const state = Buffer.from(joined(replica.machine.snapshot())).toString("latin1");
       const digest = replica.digest().join();
       demand(
-        (digests.get(state) ?? digest) === digest,
+        digests.getOrInsert(state, digest) === digest,
         "two equal snapshots have different digests: does the snapshot lack a part of the state?",
       );
-      digests.set(state, digest);
       replica.apply(replica.command(prng), prng.uint32());
     }
     if (digests.size < 2) return;

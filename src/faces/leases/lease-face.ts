@@ -169,8 +169,7 @@ class Acquisition {
         const reply = this.#replyIn(await this.#ask(this.#waitMs));
         if (reply?.kind === "held") return reply.lease;
         if (reply?.kind !== "waiting") continue;
-        line = lines.get(claim.name) ?? new LeaseLine(claim.name);
-        lines.set(claim.name, line);
+        line = lines.getOrInsertComputed(claim.name, (name) => new LeaseLine(name));
         const lease = await this.#waitIn(line, reply);
         if (lease !== undefined) return lease;
       }
