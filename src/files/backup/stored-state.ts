@@ -45,9 +45,7 @@ export async function withJournal<T>(
       onFailure: reject,
     });
     // An exception in `work` must not prevent the journal from being closed.
-    const outcome = new Promise<T>((settle) => {
-      settle(work(journal));
-    });
+    const outcome = Promise.try(work, journal);
     const close = (): void => {
       journal.flush();
       // Closing writes and syncs the pending records. An error has been reported by then.
