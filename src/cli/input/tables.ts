@@ -144,7 +144,7 @@ function doubtAbout(
   previous: readonly string[],
 ): string | undefined {
   const isFirst = rowsAbove === 0;
-  const namesNumber = (name: string, at: number): boolean => /\p{L}/u.test(name) && isNumeric(cells[at]);
+  const namesNumber = (name: string, at: number): boolean => /\p{L}/u.test(name) && isNumber(cells[at]);
   const isDoubtful =
     (isFirst &&
       header.isSpaced &&
@@ -157,11 +157,17 @@ function doubtAbout(
 
 /** Nothing tells the header from other text: it has no usual name, and the first row has no number. */
 function mayBeText({ names }: Header, firstRow: readonly string[]): boolean {
-  return !has(names, "id") && !has(names, "value") && !firstRow.some(isNumeric);
+  return !has(names, "id") && !has(names, "value") && !firstRow.some(startsWithNumber);
 }
 
-function isNumeric(cell = ""): boolean {
-  return /^\s*[-+]?\d/.test(cell);
+/** Also true of dates and prices. */
+function startsWithNumber(cell: string): boolean {
+  return /^\s*[-+]?\p{Sc}?\d/u.test(cell);
+}
+
+/** False for hashes and addresses, which only sometimes begin with a digit. */
+function isNumber(cell = ""): boolean {
+  return /^\s*[-+]?\d+([.,]\d+)?\s*$/.test(cell);
 }
 
 /** Whether the row below a header only underlines it. */
