@@ -127,6 +127,7 @@ describe("journal check", { timeout: 60_000 }, () => {
     expect(readdirSync("own/agent_1/snapshots")).toHaveLength(1);
     const check = await place.run(["journal", "check", "--data", "own"]);
     expect([check.code, check.stdout]).toEqual([1, expect.stringMatching(/main +\d+ .* DAMAGED/)]);
+    expect(check.stdout).toContain("Copy the snapshot from");
     expect((await place.run(["doctor", "--data", "own"])).stdout).toContain("damaged: of main up to entry");
   });
 

@@ -240,7 +240,7 @@ async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>)
 }
 
 export const copySnapshot =
-  "Copy a missing snapshot from the folder `snapshots` of a member that you trust, if one has that very file.";
+  "Copy the snapshot from the folder `snapshots` of a member that you trust, if one has that very file.";
 
 /** For a running agent. A backup makes it read its snapshot, and replace one that is missing or damaged. */
 export function replaceSnapshot(folder: string, group: string): string {
@@ -265,11 +265,10 @@ function linesOfLost({ agent, data, error }: Lost): string[] {
 }
 
 function adviceFor({ data, inUseBy, report, snapshots, missingSnapshots }: CheckedJournal): string[] {
-  const copy = missingSnapshots.length > 0 ? [copySnapshot] : [];
-  if (inUseBy !== undefined && report.sound) {
-    const unusable = [...missingSnapshots, ...snapshots.filter(({ state }) => state === "damaged")];
+  const unusable = [...missingSnapshots, ...snapshots.filter(({ state }) => state === "damaged")];
+  const copy = unusable.length > 0 ? [copySnapshot] : [];
+  if (inUseBy !== undefined && report.sound)
     return [...copy, ...unusable.map(({ group }) => replaceSnapshot(data, group))];
-  }
   return [...copy, `What to do: ${report.left === "rubble" ? replaceIt : runIt} See docs/cli.md.`, withPbft];
 }
 

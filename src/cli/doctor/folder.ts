@@ -177,7 +177,7 @@ export async function checkDisk(found: Findings, dataFolder: string): Promise<vo
     const damaged = snapshots.filter(({ state }) => state === "damaged");
     const which = damaged.map(({ group, index }) => `of ${group} up to entry ${count(index)}`).join(", ");
     if (damaged[0] === undefined) found.fine(`${all}, all sound`);
-    else found.problem(`${all}; damaged: ${which}`, toDo(damaged[0].group));
+    else found.problem(`${all}; damaged: ${which}`, `${copySnapshot} ${toDo(damaged[0].group)}`);
   } catch (error) {
     reportDataProblem(found, error);
   }
