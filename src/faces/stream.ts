@@ -104,7 +104,7 @@ export function abortable<T>(read: (orLeft: OrLeft) => AsyncIterable<T>): AsyncG
   return items;
 }
 
-/** A generator that starts again for each loop after the first. Released programs may call its `next` without a loop. */
+/** A generator that starts again for each loop after the first. Released programs may call its methods, which act on the first loop only. */
 export function restartable<T>(
   start: () => AsyncGenerator<T, void, undefined>,
 ): AsyncGenerator<T, void, undefined> {
