@@ -1,4 +1,9 @@
-/** Applies committed entries to the state, in slices, so that a long backlog (after a restart or a burst) does not delay heartbeats. */
+/**
+ * Applies committed entries to the state, in slices, so that a long backlog (after a restart or a burst) does not delay heartbeats.
+ *
+ * A sole voter could apply entries during their sync, and hold back the answers. One caller would get a tenth more writes and a sixth
+ * more locks, and 64 callers nothing. But the state would be ahead of the disk, so every read would have to wait for the sync.
+ */
 import { assert } from "../core/assert.ts";
 import type { Commit } from "../core/boundary.ts";
 import { entryIndex, entryLength, type Run } from "../core/entry.ts";

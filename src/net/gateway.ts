@@ -193,7 +193,7 @@ export interface Gateway {
   /**
    * Many callers often wake up together. True: their next commands should leave in about four parts, so that the agent works on the
    * first while the client prepares the others. That gains a tenth with a single agent in another process. With three it loses as
-   * much, because each part costs a round of messages and syncs.
+   * much, even at 1,000 callers, because each part costs a round of messages and syncs.
    */
   readonly prefersParts?: boolean;
   /**
