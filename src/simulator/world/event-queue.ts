@@ -9,7 +9,7 @@ export interface Scheduled {
 }
 
 export class EventQueue {
-  /** A binary heap. The driver's `DeadlineHeap` does not keep the order of equal times, and a queue for each time costs a tenth of a run. */
+  /** A binary heap. The driver's `DeadlineHeap` does not keep the order of equal times, and a queue for each time is slower. */
   readonly #heap: Scheduled[] = [];
   #now = 0;
   #happened = 0;
