@@ -129,7 +129,7 @@ export function checkedJson(value: unknown): Json {
   return plain;
 }
 
-/** Writes plain data as JSON. */
+/** The same as `writer.json`. Kept for released programs. */
 export function writeJson(writer: ByteWriter, plain: Json): void {
   writer.json(plain);
 }

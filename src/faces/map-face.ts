@@ -11,7 +11,6 @@ import {
   mapAnswerCodec,
   mapQuestions,
   mapReplyCodec,
-  writeJson,
   writeMapCommand,
   type Json,
   type KeyRange,
@@ -199,11 +198,11 @@ interface CasArguments extends PutArguments {
 }
 
 function writePut(writer: ByteWriter, { key, json }: PutArguments): void {
-  writeJson(writeMapCommand.put(writer, key), json);
+  writeMapCommand.put(writer, key).json(json);
 }
 
 function writeCas(writer: ByteWriter, { key, expectedVersion, json }: CasArguments): void {
-  writeJson(writeMapCommand.cas(writer, key, expectedVersion), json);
+  writeMapCommand.cas(writer, key, expectedVersion).json(json);
 }
 
 // ── what comes back ──

@@ -9,7 +9,7 @@ import {
 } from "../core/index.ts";
 import { decodeName } from "../core/text.ts";
 import { flatObjectAt } from "../core/flat-json.ts";
-import { type Json, jsonAt, writeJson } from "../core/json.ts";
+import { type Json, jsonAt } from "../core/json.ts";
 
 export interface MachineCall {
   readonly name: string;
@@ -19,7 +19,7 @@ export interface MachineCall {
 /** For results, which are plain data. */
 export const resultCodec: Codec<Json | undefined> = {
   write(value, writer) {
-    if (value !== undefined) writeJson(writer, value);
+    if (value !== undefined) writer.json(value);
   },
   decode: (bytes) => dataAt(bytes, 0, bytes.length),
 };
