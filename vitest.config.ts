@@ -1,9 +1,9 @@
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { pool, Sequencer } from "./test/support/pool.ts";
 import { workersMax } from "./test/support/ports.ts";
 import { playsAllSeeds } from "./test/support/seeds.ts";
-import { MixingSequencer } from "./test/support/sequencer.ts";
 import { bindImports } from "./tools/bind-imports.mjs";
 
 const source = fileURLToPath(new URL("./src/", import.meta.url));
@@ -33,12 +33,32 @@ const engineFlags = process.versions.node.startsWith("26.")
       "--retain-maps-for-n-gc=100",
       "--no-allocation-site-pretenuring",
       // Collect less often, and leave the other cores to the other workers.
-      "--initial-old-space-size=768",
+      "--initial-old-space-size=256",
+      // Without this, every 64 MB of buffers start a full collection.
+      "--external-memory-accounted-in-global-limit",
+      "--no-incremental-marking",
       "--single-threaded-gc",
     ]
   : [];
 
+/** Many tests wait. Those outside of `npm test` start processes, which need the cores too. */
+const workersPerCore =
+  Number(process.env["QUORATE_WORKERS_PER_CORE"]) ||
+  (process.env["npm_lifecycle_event"] === "test" ? 2 : 1.5);
+
+/** Tests allocate and free many large buffers. With these, glibc keeps that memory and asks for huge pages, so it takes fewer page faults. */
+const mallocTunables = [
+  "hugetlb=1",
+  "mmap_threshold=0x2000000",
+  "trim_threshold=0x40000000",
+  "top_pad=0x1000000",
+];
+const env = { GLIBC_TUNABLES: mallocTunables.map((tunable) => `glibc.malloc.${tunable}`).join(":") };
+
 const everywhere = {
+  env,
+  pool,
+  maxWorkers: Math.min(Math.ceil(availableParallelism() * workersPerCore), workersMax),
   // With all seeds, a test plays four times as many.
   testTimeout: playsAllSeeds ? 100_000 : 20_000,
   // Hooks start servers and remove their folders. On a slow disk, removing that of Postgres takes longer than the default of 10 s.
@@ -51,7 +71,7 @@ const everywhere = {
   setupFiles: fileURLToPath(new URL("./test/support/every-test.ts", import.meta.url)),
 };
 
-/** `--sequence.shuffle` replaces the `sequence` of every project, so they all run in one group. A sequencer would override it. */
+/** Our sequencer would override `--sequence.shuffle`. */
 const isShuffled = process.argv.some((flag) => flag.includes("shuffle"));
 
 /** What a group's log promises it promises with each mechanism: those tests run once more. So do those of the formal models. */
@@ -61,17 +81,10 @@ const withPaxos = {
   test: {
     ...everywhere,
     name: "paxos",
-    // These only compute, and each worker loads and optimizes the sources anew.
-    ...(!isShuffled && { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } }),
     include: ["src/log/cluster/*.test.ts", "test/spec/*.test.ts"],
-    env: { QUORATE_MECHANISM: "paxos" },
+    env: { ...env, QUORATE_MECHANISM: "paxos" },
   },
 };
-
-/** Many tests wait. Those outside of `npm test` start processes, which need the cores too. */
-const workersPerCore =
-  Number(process.env["QUORATE_WORKERS_PER_CORE"]) ||
-  (process.env["npm_lifecycle_event"] === "test" ? 2 : 1.5);
 
 export default defineConfig({
   ...sources,
@@ -80,8 +93,7 @@ export default defineConfig({
     include: ["src/**/*.test.ts", "test/**/*.test.ts"],
     // This file itself stands for the tests above. Plugins that `tools/planted` adds reach only those.
     projects: ["vitest.config.ts", withPaxos],
-    maxWorkers: Math.min(Math.ceil(availableParallelism() * workersPerCore), workersMax),
-    sequence: isShuffled ? {} : { sequencer: MixingSequencer },
+    sequence: isShuffled ? {} : { sequencer: Sequencer },
     coverage: {
       provider: "v8",
       include: ["src/**/*.ts"],

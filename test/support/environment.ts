@@ -1,7 +1,10 @@
 /** Gives all tests, and the processes that they start, the same environment. It keeps them away from the user's own agents and repositories. */
-import { accessSync, constants, realpathSync, statSync } from "node:fs";
+import { accessSync, constants, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
 import { devNull, tmpdir } from "node:os";
 import { nearestWith, withParents } from "../../src/client/project.ts";
+
+// It is for the test workers only (`vitest.config.ts`). The programs that they start run as they do for users.
+delete process.env["GLIBC_TUNABLES"];
 
 /** The environment before the tests began: for programs that download something, or that read this repository. */
 export const environmentOfUser: NodeJS.ProcessEnv = { ...process.env };
@@ -36,13 +39,28 @@ process.umask(0o022);
 
 /** Where tests make their folders. Commands look for agents in all folders above their own, so there must be none. */
 function temporaryParent(): string {
-  const safe = [tmpdir(), "/tmp", "/var/tmp"]
+  const safe = [...inMemory(), tmpdir(), "/tmp", "/var/tmp"]
     .filter(isWritable)
     .map((folder) => realpathSync(folder))
     .filter((folder) => nearestWith(folder, ".quorate") === undefined);
   const chosen = safe.find(isPlain) ?? safe[0];
   if (chosen === undefined) throw new Error("Set TMPDIR to a folder with no .quorate in it or above it.");
   return chosen;
+}
+
+/**
+ * `npm test` starts hundreds of agents, and each writes and syncs a segment of 16 MiB. So it prefers memory to a disk, unless `TMPDIR`
+ * names a folder, as it does in CI. Some tests write programs, which must be allowed to run there.
+ */
+function inMemory(): string[] {
+  const { npm_lifecycle_event: script, TMPDIR: named } = process.env;
+  if (process.platform !== "linux" || script !== "test" || named !== undefined) return [];
+  const mount = readFileSync("/proc/mounts", "utf8")
+    .match(/ \/dev\/shm .*/g)
+    ?.at(-1);
+  if (mount === undefined || mount.includes("noexec")) return [];
+  const { bavail, bsize } = statfsSync("/dev/shm");
+  return bavail * bsize >= 2e9 ? ["/dev/shm"] : [];
 }
 
 function isWritable(folder: string): boolean {
