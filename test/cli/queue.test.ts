@@ -213,6 +213,24 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     }
   });
 
+  test.for(["", "--json"])("a task whose acknowledgement fails after Ctrl-C is reported %s", async (json) => {
+    await using place = new Workplace();
+    await place.serve();
+    await place.json(["queue", "enqueue", "mail", "a letter"]);
+    const token = String((await place.json(["access", "token", "bob", "--role", "write"]))["token"]);
+    const script =
+      "process.on('SIGINT', () => process.exit(0)); console.error('runs'); setInterval(() => {}, 1e6)";
+    const work = `queue work mail --ttl 10min ${json}`.trim().split(" ");
+    const worker = place.start([...work, "--", process.execPath, "-e", script], {
+      QUORATE_ACCESS_TOKEN: token,
+    });
+    await worker.shows(/runs/);
+    await place.json(["access", "revoke", "bob"]);
+    worker.child.kill("SIGINT");
+    expect(await worker.exited).toBe(0);
+    expect(worker.stderr).toMatch(/task \d+ could not be acknowledged \(DENIED\): a worker may do it again/);
+  });
+
   test("S35: tasks wait for others, and an old request id says that its task was done before", async () => {
     await using place = new Workplace();
     await place.serve();

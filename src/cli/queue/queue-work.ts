@@ -7,7 +7,7 @@ import { runChild } from "../child.ts";
 import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
+import { type CommandFailure, failureFrom, lostFailure, refusal, exitCodes } from "../failure.ts";
 import { explainSlowEnd, graceMsOf, Hold, ttlOption } from "../hold.ts";
 import { type NamedOptions, newCommand, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
@@ -85,14 +85,12 @@ export function queueWorkCommand(context: CommandContext): Command {
             throw error;
           });
           if (exitCode !== exitCodes.ok) throw new Error(endedWith(exitCode));
+          // `run` has reported a task that expired.
+          if (!task.signal.aborted) void acknowledgeOrWarn(task, context);
         };
         const signal = AbortSignal.any([context.interrupts, failed.signal, unread.signal]);
-        const onError = (error: unknown, { id }: Task): void => {
-          // `run` has already printed all other failures.
-          if (error instanceof QuorateError && error.code !== "LEASE_LOST")
-            context.remark(`task ${id} could not be acknowledged (${error.code}): a worker may do it again`);
-        };
-        await queues.work(queue, runOrThrow, { ttlMs, signal, onError });
+        // Every failure is printed already.
+        await queues.work(queue, runOrThrow, { ttlMs, signal, onError: () => {} });
         failed.signal.throwIfAborted();
         return exitCodes.ok;
       }
@@ -143,6 +141,16 @@ async function runFor(
   });
   await held.settle(exitCode);
   return exitCode;
+}
+
+/** `work` waits for this same acknowledgement, but reports no failure once its signal has aborted. */
+async function acknowledgeOrWarn(task: Task, { printers }: CommandContext): Promise<void> {
+  try {
+    if (!(await task.acknowledge())) throw task.signal.reason;
+  } catch (error) {
+    const { code } = failureFrom(error);
+    printers.err.line(`task ${task.id} could not be acknowledged (${code}): a worker may do it again`);
+  }
 }
 
 /** For a task that was run or printed. So a failure must not say that nothing happened. */
