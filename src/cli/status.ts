@@ -79,8 +79,8 @@ export function statusCommand(context: CommandContext): Command {
 function show(group: string, views: readonly AgentView[], context: CommandContext): void {
   const { paint } = context.printers.out;
   const rows = rowsOf(views, group);
-  const agents = rows.map(({ id, address, status, state }, at) => {
-    if (status === undefined) return { id, address, state };
+  const agents = rows.map(({ id, address, status, state, cause }, at) => {
+    if (status === undefined) return { id, address, state, cause };
     const { syncs, diskHangsMs } = views[at]?.report ?? {};
     return { id, address, state, status: { ...status, syncs, diskHangsMs } };
   });

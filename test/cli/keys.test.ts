@@ -47,6 +47,16 @@ describe("agents with keys", { timeout: 90_000 }, () => {
     expect(stranger.code).toBe(1);
     expect(stranger.stderr).toContain("it talks only to those that have keys");
 
+    await place.run(["keys", "--client", "eve", "--in", "other"]);
+    const asEve = ["status", "--data", "fleet/a", "--keys", "other/eve.pem"];
+    expect((await place.run(asEve)).stdout).toMatch(/^b +denied .*^b: .* is not trusted/ms);
+    expect((await place.json(asEve))["agents"]).toContainEqual({
+      id: "b",
+      address: b,
+      state: "down",
+      cause: "denied",
+    });
+
     await place.run(["keys", "d"]);
     await place.run(["init", "--id", "d", "--listen", d, "--join", a, "--keys", "keys/d.pem", "--data", "d"]);
     await start("d", "d");

@@ -20,6 +20,8 @@ export interface AgentRow {
   readonly status: GroupStatus | undefined;
   /** Shown instead of a role if there is no status, such as `down`, `starting`, `paused` or `silent`. */
   readonly state: string;
+  /** `denied` or `overloaded`: we were refused, so it may well run. The table shows this instead of `state`. */
+  readonly cause?: string | undefined;
   /** Why it is down, or that its disk hangs. */
   readonly note: string;
 }
@@ -34,7 +36,8 @@ export function rowsOf(views: readonly AgentView[], group: string): AgentRow[] {
         report?.diskHangsMs === undefined ? "" : `its disk has hung for ${duration(report.diskHangsMs)}`;
       return { id, address: ownAddress(view), pid: undefined, status, state: "running", note: hangs };
     }
-    const about = { id: id === address ? "?" : id, address, pid: undefined, status };
+    const cause = denied?.code.toLowerCase();
+    const about = { id: id === address ? "?" : id, address, pid: undefined, status, cause };
     if (report?.groups.includes(group) === false) return { ...about, state: `without ${group}`, note: "" };
     if (report !== undefined || isHeld === true)
       return { ...about, state: "silent", note: denied?.message ?? "" };
@@ -120,8 +123,8 @@ function cellsOf(row: AgentRow, committed: number, hasPriority: boolean, paint: 
   const { status } = row;
   const pid = row.pid?.toString() ?? "";
   if (status === undefined) {
-    const state = paint(row.state === "down" ? "red" : "yellow", row.state);
-    return [row.id, state, "", "", "", "", "", row.address, pid];
+    const state = row.cause ?? row.state;
+    return [row.id, paint(state === "down" ? "red" : "yellow", state), "", "", "", "", "", row.address, pid];
   }
   return [
     row.id,

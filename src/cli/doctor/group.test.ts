@@ -488,7 +488,7 @@ test("too many voters made anew can't be removed, so quorate recover is suggeste
 test("members that answer, but tell their status too late, need not be started", () => {
   const late = ["b", "c"].map((id): AgentView => ({ ...running(id), groups: new Map() }));
   expect(groupFindings("main", [running("a"), ...late]).flatMap(({ toDo }) => toDo ?? [])).toEqual([
-    `They run, but did not tell their status in time. If they are busy or far away, give --timeout 10s. If their logs say that they wait for a repair: docs/why-stuck.md, "Their data is damaged".`,
+    `They count as missing because they did not tell their status in time. If they are busy or far away, give --timeout 10s. If their logs say that they wait for a repair: docs/why-stuck.md, "Their data is damaged".`,
   ]);
   const far = ["b", "c"].map((id): AgentView => ({ ...elsewhere(id), groups: new Map() }));
   expect(groupFindings("main", [running("a"), ...far])).toEqual(
@@ -506,8 +506,17 @@ test.each<[string, AgentView]>([
 ])("a needed voter that %s is neither late nor to be started", (_, view) => {
   const findings = groupFindings("main", [running("a", { status: { members: ["a", "b"] } }), view]);
   expect(findings.find(({ what }) => what.endsWith("missing: b"))?.toDo).toBe(
-    "They run: find out why they don't answer or take part.",
+    "They count as missing because they don't answer or take part, although they run: find out why.",
   );
+});
+
+test("a stopped voter is not said to run because another one refuses our keys", () => {
+  const denied = notDone("DENIED", "It is not trusted.", "Give other keys.");
+  const views = [running("a", { report: { links: [] } }), { ...unreached("b"), denied }, silent("c")];
+  expect(groupFindings("main", views).find(isAboutQuorum)).toMatchObject({
+    what: "1 of 3 voters here, 2 needed; not reached from here: b; missing: c",
+    toDo: expect.stringMatching(/^Check the network to them, and whether they run: /) as string,
+  });
 });
 
 test.each([silent("b", false), unreached("b")])(

@@ -10,6 +10,8 @@ import { type AgentView, agentsReaching, isRunning, type KnownLeader, mayRunUnse
 import { namesakesOfKind } from "./namesakes.ts";
 
 const theyRun = "They run: find out why they don't answer or take part";
+const missingOnesRun =
+  "They count as missing because they don't answer or take part, although they run: find out why";
 
 /** For agents that answer and host a group, but give no status of it. A member that waits for its repair has none. */
 export const whyNoStatus =
@@ -77,8 +79,9 @@ function countVoters(
     return;
   }
   const startThem = far.length === 0 ? "Start them" : "Check the network to them, and whether they run";
-  const start = allRun(far.length === 0 ? missing : far, views) ? theyRun : startThem;
-  const because = `${start}${start === theyRun ? ";" : ":"}`;
+  const ifAllRun = missing.length === 0 ? theyRun : missingOnesRun;
+  const start = allRun([...far, ...missing], views) ? ifAllRun : startThem;
+  const because = `${start}${start === startThem ? ":" : ";"}`;
   if (spare > 0) found.warning(what, `${start}.`);
   else if (spare === 0) found.warning(what, `${because} if one more fails, nothing is decided.`);
   else if (
@@ -128,7 +131,8 @@ function withoutQuorum(
   views: readonly AgentView[],
 ): string {
   const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
-  if (allRun(missing, late)) return `They run, but did not tell their status in time. ${whyNoStatus}`;
+  if (allRun(missing, late))
+    return `They count as missing because they did not tell their status in time. ${whyNoStatus}`;
   const anew = namesakesOfKind("anew", views, group).map(({ id }) => id);
   const isDamaged = (id: string): boolean =>
     !allRun([id], views) && views.some((view) => view.id === id && view.note !== "");
@@ -137,7 +141,7 @@ function withoutQuorum(
   const first = anew.length === 0 ? "" : `stop ${anew.join(", ")}, then `;
   if (damaged.length <= spare)
     return allRun(missing, views)
-      ? `${theyRun}.`
+      ? `${missingOnesRun}.`
       : `Nothing is decided until more of them run: ${first}start ${first === "" ? "them" : "the others"}.`;
   const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
   return mechanism === "pbft" ? putBack : `${putBack} Only if it is lost for good: ${first}quorate recover.`;
