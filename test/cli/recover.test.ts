@@ -6,6 +6,7 @@ import { describe, expect, test } from "vitest";
 import { readAgentFolder } from "../../src/cli/cluster/cluster-folder.ts";
 import { type AgentId, type GroupName, type LogIndex, type Term } from "../../src/core/ids.ts";
 import { clusterIdText } from "../../src/files/cluster-id.ts";
+import { DataFolder } from "../../src/files/data-folder.ts";
 import { GroupMemory } from "../../src/files/group-memory.ts";
 import type { GroupStatus } from "../../src/net/gateway.ts";
 import { freePort } from "../support/runtime.ts";
@@ -60,6 +61,18 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     const forced = await place.run(["recover", "--data", "a", "--force"]);
     expect([forced.code, forced.stderr]).toEqual([1, expect.stringContaining("nothing to recover from")]);
     expect(identity()).toBe(before);
+  });
+
+  test("a folder in use is not changed, and the advice is to let another recovery finish", async () => {
+    await using place = new Workplace();
+    await stoppedCluster(place);
+    const before = readAgentFolder(first);
+    using _ = await DataFolder.open(first);
+    const { code, stderr } = await place.runProcess(["recover", "--data", first, "--force"]);
+    expect(code).toBe(1);
+    expect(stderr).toContain(`is in use by process ${process.pid}.  DATA_LOCKED`);
+    expect(stderr).toContain("If that is another `quorate recover`, let it finish.");
+    expect(readAgentFolder(first)).toEqual(before);
   });
 
   test("the survivor continues alone with all its data, and the old members can't reach it", async () => {

@@ -490,12 +490,30 @@ describe("what up refuses", { timeout: 60_000 }, () => {
     expect(second.stderr.trimEnd().split("\n")).toHaveLength(2);
     const fresh = await place.run(["up", "--fresh", "--yes"]);
     expect(fresh.stderr).toContain("already running");
+    const unconfirmed = await place.run(["up", "--fresh"]);
+    expect(unconfirmed.code).toBe(2);
+    expect(unconfirmed.stderr).toContain(`.quorate is in use by process ${up.pid}`);
     // The agent's own lock keeps a second process out, too.
     const agent = await place.run(["agent", "--data", ".quorate/agent_1"]);
     expect(agent.code).toBe(1);
     expect(agent.stderr).toContain("DATA_LOCKED");
     expect(await place.run(["put", "k", "still here"])).toMatchObject({ code: 0 });
     expect(await up.end()).toBe(0);
+  });
+
+  test("a folder that --fresh moves while up locks it is in use, and not a bad disk", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    await place.stopServing();
+    // The folder moves just before the lock is taken.
+    writeFileSync(
+      "move.cjs",
+      `const fs = require("node:fs"), { linkSync } = fs;
+      fs.linkSync = (...given) => { fs.renameSync(".quorate", "moved"); linkSync(...given); };`,
+    );
+    const { code, stderr } = await place.runProcess(["up"], "", { NODE_OPTIONS: "-r ./move.cjs" });
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/\.quorate is in use: .*DATA_LOCKED/)]);
+    expect(existsSync(".quorate")).toBe(false);
   });
 
   test("a port in use: it says which one and what to do, and leaves no process", async () => {

@@ -1,5 +1,5 @@
 /** Runs the agents of a folder: creates or continues it, locks it, starts every agent, and stops them in the end. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 
 import { notDone, QuorateError } from "../../core/errors.ts";
@@ -172,11 +172,20 @@ async function copyNotice(folder: string): Promise<string | undefined> {
   );
 }
 
-/** Rejects with `DATA_LOCKED` if another process runs the agents of this folder. */
+/** Rejects with `DATA_LOCKED` if another process runs the agents of this folder, or moves it meanwhile. */
 async function lockClusterFolder(folder: string): Promise<FolderLock> {
+  const inode = (): number | undefined => statSync(folder, { throwIfNoEntry: false })?.ino;
+  const before = inode();
   try {
     return await FolderLock.acquire(folder);
   } catch (error) {
+    if (before === undefined || inode() !== before)
+      throw notDone(
+        "DATA_LOCKED",
+        `${folder} is in use: another process has just moved it, as \`quorate up --fresh\` does.`,
+        `See \`quorate status${dataHint(folder)}\` before you repeat this.`,
+        error,
+      );
     if (!(error instanceof QuorateError) || error.code !== "DATA_LOCKED") throw unusable(folder, error);
     const holder = await LockHolder.of(folder);
     // That process is out of reach for `quorate down`, so the original hint applies.

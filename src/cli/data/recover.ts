@@ -13,7 +13,7 @@ import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import { askForKeys } from "../../net/identify-peer.ts";
 import { clusterFileIfAny, isAgentFolder, writeSingleMemberFile } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
-import { refusal, usageFailure } from "../failure.ts";
+import { failureFrom, refusal, usageFailure, withHint } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { newCommand } from "../options.ts";
@@ -66,7 +66,7 @@ also the other survivors: quorate init --join, quorate members add.`,
       throw usageFailure(`${options.data} is not an agent's folder.`, "Name one, like .quorate/agent_2.");
     }
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
-    const survivor = await inspectSurvivor(options.data);
+    const survivor = await inspectSurvivor(options.data).catch(explainLock);
     const answers = await unlessInterrupted(context.interrupts, askMembers(options, survivor));
     const { others, canDecide } = answers;
     const unasked = [...answers.unasked.keys()];
@@ -87,7 +87,7 @@ also the other survivors: quorate init --join, quorate members add.`,
       return;
     }
     requireLost(options.data, survivor, answers);
-    const done = await recoverByForce(options.data, Date.now());
+    const done = await recoverByForce(options.data, Date.now()).catch(explainLock);
     writeSingleMemberFile(options.data);
     const { agent, groups, unmoved } = done;
     const cluster = clusterIdText(done.cluster);
@@ -110,6 +110,13 @@ also the other survivors: quorate init --join, quorate members add.`,
 
 type Group = RecoveredByForce["groups"][number];
 type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
+
+/** The lock's own hint is to kill its holder, which would interrupt a recovery. */
+function explainLock(error: unknown): never {
+  if (failureFrom(error).code !== "DATA_LOCKED") throw error;
+  const wait = "Nothing was changed. If that is another `quorate recover`, let it finish.";
+  throw withHint(error, (hint) => `${wait} If it is an agent: ${hint}`);
+}
 
 function requireLost(
   data: string,
