@@ -21,6 +21,11 @@ export interface SnapshotReport {
 /** A snapshot that a group starts from, as the journal names it. */
 export type NeededSnapshot = Pick<SnapshotName, "group" | "index" | "digest">;
 
+/** Identifies a snapshot in a `Set` or `Map`. */
+export function snapshotKey({ group, index }: Pick<SnapshotName, "group" | "index">): string {
+  return `${index} ${group}`;
+}
+
 /** Reports every snapshot, sorted by group and index. Reads one piece per step. One with another state than `needed` is damaged. */
 export function* inspectingSnapshots(
   disk: Disk,
@@ -28,11 +33,12 @@ export function* inspectingSnapshots(
   needed: readonly NeededSnapshot[] = [],
 ): Steps<SnapshotReport[]> {
   const reports: SnapshotReport[] = [];
+  const digests = new Map(needed.map((one) => [snapshotKey(one), one.digest]));
   for (const name of disk.list()) {
     const file = snapshotOfFile(name);
     if (file === undefined) continue;
     const { group, index, kind } = file;
-    const digest = needed.find((one) => one.group === group && one.index === index)?.digest;
+    const digest = digests.get(snapshotKey(file));
     const { bytes, state } = yield* inspectingFile(disk, file, checksum, digest);
     reports.push({ name, group, index, bytes, state: kind === "whole" ? state : "unfinished" });
   }

@@ -10,7 +10,7 @@ import {
   inspectJournal,
   inspectingSnapshots,
 } from "../../journal/index.ts";
-import type { NeededSnapshot } from "../../journal/inspect-snapshots.ts";
+import { type NeededSnapshot, snapshotKey } from "../../journal/inspect-snapshots.ts";
 import { DiskError } from "../../journal/disk.ts";
 import { notDone, unlessMalformed } from "../../core/errors.ts";
 import type { GroupName } from "../../core/ids.ts";
@@ -137,14 +137,14 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
   const inspect = async (): Promise<Inspected> => inspectGroups(folder, journal, isInUse);
   const { report, needed, lastOf } = await inspect();
   const snapshots = await snapshotsIn(snapshotFolderOf(folder), needed);
-  const finished = snapshots.filter(({ state }) => state !== "unfinished");
+  const finished = new Set(snapshots.filter(({ state }) => state !== "unfinished").map(snapshotKey));
   let missingSnapshots = needed
-    .filter((place) => !isAmong(finished, place))
+    .filter((place) => !finished.has(snapshotKey(place)))
     .map(({ group, index }) => ({ group, index }));
   if (missingSnapshots.length > 0 && isInUse) {
     // The agent deletes a snapshot once its journal names a newer one. So it is missing only if the journal still names it.
-    const later = await inspect();
-    missingSnapshots = missingSnapshots.filter((place) => isAmong(later.needed, place));
+    const stillNeeded = new Set((await inspect()).needed.map(snapshotKey));
+    missingSnapshots = missingSnapshots.filter((place) => stillNeeded.has(snapshotKey(place)));
   }
   const sound =
     report.sound && missingSnapshots.length === 0 && snapshots.every(({ state }) => state !== "damaged");
@@ -190,10 +190,6 @@ async function inspectGroups(
     if (!isGone || tries === 1) throw error;
   }
   return inspectGroups(folder, id, isInUse, tries - 1);
-}
-
-function isAmong(places: readonly SnapshotPlace[], { group, index }: SnapshotPlace): boolean {
-  return places.some((place) => place.group === group && place.index === index);
 }
 
 /** A journal that was cut short, or an older copy, has no damaged block. Other files of the folder show that entries are missing. */
