@@ -78,6 +78,7 @@ export function queueWorkCommand(context: CommandContext): Command {
       };
       if (options.once !== true) {
         const failed = new AbortController();
+        let finished: Task | undefined;
         const runOrThrow = async (task: Task): Promise<void> => {
           const exitCode = await run(task).catch((error: unknown) => {
             // The program can't be started, so other tasks would fail as well.
@@ -85,12 +86,18 @@ export function queueWorkCommand(context: CommandContext): Command {
             throw error;
           });
           if (exitCode !== exitCodes.ok) throw new Error(endedWith(exitCode));
-          // `run` has reported a task that expired.
-          if (!task.signal.aborted) void acknowledgeOrWarn(task, context);
+          if (!task.signal.aborted) finished = task;
         };
         const signal = AbortSignal.any([context.interrupts, failed.signal, unread.signal]);
-        // Every failure is printed already.
-        await queues.work(queue, runOrThrow, { ttlMs, signal, onError: () => {} });
+        const onError = (error: unknown, task: Task): void => {
+          // `run` has already printed all other failures.
+          if (task !== finished) return;
+          const { code } = failureFrom(error);
+          context.printers.err.line(
+            `task ${task.id} could not be acknowledged (${code}): a worker may do it again`,
+          );
+        };
+        await queues.work(queue, runOrThrow, { ttlMs, signal, onError });
         failed.signal.throwIfAborted();
         return exitCodes.ok;
       }
@@ -141,16 +148,6 @@ async function runFor(
   });
   await held.settle(exitCode);
   return exitCode;
-}
-
-/** `work` waits for this same acknowledgement, but reports no failure once its signal has aborted. */
-async function acknowledgeOrWarn(task: Task, { printers }: CommandContext): Promise<void> {
-  try {
-    if (!(await task.acknowledge())) throw task.signal.reason;
-  } catch (error) {
-    const { code } = failureFrom(error);
-    printers.err.line(`task ${task.id} could not be acknowledged (${code}): a worker may do it again`);
-  }
 }
 
 /** For a task that was run or printed. So a failure must not say that nothing happened. */

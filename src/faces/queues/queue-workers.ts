@@ -33,7 +33,7 @@ export interface WorkOptions {
    */
   readonly retryMs?: number | undefined;
   /**
-   * Called, and not awaited, after each failed attempt: `run` threw, or the task could not be acknowledged.
+   * Called, and not awaited, after each failed attempt: `run` threw before the abort, or the task could not be acknowledged.
    * Default: the first error of each `work` call is reported as a process
    * warning, so that a bug in `run` does not go unnoticed. The error's message is also kept with the task until it is
    * done. If `onError` throws, that worker ends, and `work` rejects once the others have ended. A transient `QuorateError`,
@@ -183,6 +183,8 @@ async function attempt<V extends Json>(
     const reason = thrownMessage(error);
     if (signal?.aborted === true) {
       await task.handBack(reason);
+      // The abort explains why `run` threw. It does not explain why finished work may be done again.
+      if (hasRun) onError(error, task, hasRun);
       return;
     }
     const delayMs = retryMs * 2 ** (task.attempt - 1);

@@ -59,6 +59,32 @@ describe("a task", () => {
     expect(warnings).toEqual([expect.stringMatching(/^Task \d+ has run, but is not confirmed as done: /)]);
   });
 
+  it("that has run, but can't be acknowledged after the abort, is reported, unlike one that threw", async () => {
+    const { join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const ending = new AbortController();
+    const told: unknown[] = [];
+    const run = async ({ value }: Task<string>): Promise<void> => {
+      await once(ending.signal, "abort");
+      ann.connection.loseLeader();
+      if (value === "cut short") throw new Error("stopped");
+    };
+    const onError = (_: unknown, { value }: Task): void => void told.push(value);
+    const work = ann.queues.work("mail", run, {
+      signal: ending.signal,
+      ttlMs: 1000,
+      concurrency: 2,
+      onError,
+    });
+    await during(
+      500,
+      Promise.all(["finished", "cut short"].map(async (text) => bob.queues.enqueue("mail", text))),
+    );
+    ending.abort();
+    await during(30_000, work);
+    expect(told).toEqual(["finished"]);
+  });
+
   it("that was lost while it ran is reported to onError, unlike one that `run` gave back", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
