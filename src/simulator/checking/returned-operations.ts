@@ -37,12 +37,13 @@ export class ReturnedOperations<Input, Output> {
     const count = operations.length;
     this.end = count;
     this.left = count;
-    this.#called = Float64Array.from(this.operations, ({ called }) => called);
+    // `Float64Array.from` with a function takes several times as long as `map`.
+    this.#called = new Float64Array(this.operations.map(({ called }) => called));
     this.#isTaken = new Uint8Array(count);
     this.#equalityNumbers = new Int32Array(count);
-    const byCall = Int32Array.from(this.operations, (_, at) => at).sort(
-      (a, b) => this.#called[a]! - this.#called[b]! || a - b,
-    );
+    const byCall = this.operations
+      .map((_, at) => at)
+      .sort((a, b) => this.#called[a]! - this.#called[b]! || a - b);
     this.#next = new Int32Array(count + 1);
     this.#previous = new Int32Array(count + 1);
     let before = this.end;
@@ -154,7 +155,7 @@ export class ReturnedOperations<Input, Output> {
 /** An operation gets a free slot at its call, and frees it at its return. */
 function assignSlots(
   operations: readonly Operation<unknown, unknown>[],
-  byCall: Int32Array,
+  byCall: readonly number[],
 ): { readonly of: Int32Array; readonly count: number } {
   const of = new Int32Array(operations.length);
   const free: number[] = [];
@@ -177,7 +178,7 @@ function assignSlots(
 class Places {
   readonly #from: Float64Array;
   /** Operations by the end of their places, and the position of each in there. */
-  readonly #byEnd: Int32Array;
+  readonly #byEnd: readonly number[];
   readonly #ranks: Int32Array;
   readonly #isTaken: Uint8Array;
   /** The first in `#byEnd` that is not in the order yet. */
@@ -185,11 +186,11 @@ class Places {
   readonly #to: Float64Array;
 
   constructor(places: readonly (Interval | undefined)[]) {
-    this.#from = Float64Array.from(places, (place) => place?.from ?? Number.NEGATIVE_INFINITY);
-    this.#to = Float64Array.from(places, (place) => place?.to ?? Number.POSITIVE_INFINITY);
-    this.#byEnd = Int32Array.from(places, (_, at) => at).sort((a, b) =>
-      this.#to[a]! < this.#to[b]! ? -1 : this.#to[a]! > this.#to[b]! ? 1 : a - b,
-    );
+    this.#from = new Float64Array(places.map((place) => place?.from ?? Number.NEGATIVE_INFINITY));
+    this.#to = new Float64Array(places.map((place) => place?.to ?? Number.POSITIVE_INFINITY));
+    this.#byEnd = places
+      .map((_, at) => at)
+      .sort((a, b) => (this.#to[a]! < this.#to[b]! ? -1 : this.#to[a]! > this.#to[b]! ? 1 : a - b));
     this.#ranks = new Int32Array(places.length);
     for (const [rank, at] of this.#byEnd.entries()) this.#ranks[at] = rank;
     this.#isTaken = new Uint8Array(places.length);

@@ -43,11 +43,13 @@ export class ValueTracker<State, Input, Output> {
         count: equal.length,
       })),
     ];
-    this.#found = Int32Array.from(calls, ({ input, output }) => this.#number(values?.found(input, output)));
-    this.#left = Int32Array.from(calls, ({ input }) => this.#number(values?.left(input)));
+    this.#found = new Int32Array(
+      calls.map(({ input, output }) => this.#number(values?.found(input, output))),
+    );
+    this.#left = new Int32Array(calls.map(({ input }) => this.#number(values?.left(input))));
     this.#readers = new Int32Array(this.#numbers.size);
     this.#writers = new Int32Array(this.#numbers.size);
-    this.#mustFind = Uint8Array.from(calls, ({ output }) => (output === undefined ? 0 : 1));
+    this.#mustFind = new Uint8Array(calls.map(({ output }) => (output === undefined ? 0 : 1)));
     for (const [at, { count }] of calls.entries()) this.#add(at, count);
   }
 
