@@ -21,13 +21,16 @@ const sources = {
 
 /**
  * Each file makes other code hot for a moment. By default, V8 spends much time on compiling it, collecting it, and compiling it
- * again. These flags save a tenth of the CPU time. They are for Node 26 only, because a later one may refuse them. Less inlining and
+ * again. These flags reduce that. They are for Node 26 only, because a later one may refuse them. Less inlining and
  * Node's own loader instead of Vite's gain nothing.
  */
 const engineFlags = process.versions.node.startsWith("26.")
   ? [
       // Leave more code to the cheaper of the two optimizers.
       "--invocation-count-for-turbofan=30000",
+      // The tests call nearly every function, so parse each only once.
+      "--no-lazy",
+      "--no-lazy-feedback-allocation",
       // Keep compiled code for the next file.
       "--no-flush-bytecode",
       "--retain-maps-for-n-gc=100",
