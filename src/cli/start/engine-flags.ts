@@ -7,6 +7,10 @@ const engineFlags = {
   // is several times a second under load. With 300, replaying a large log takes a sixth less CPU, but 90,000 gates and a load of request
   // ids take 40 % more memory. Writes gain nothing.
   "--heap-growing-percent": "=100",
+  // V8 would also scan the heap after every 64 MB of buffers, however large the state is. With this it waits until they have grown by 30 %.
+  // Writing or loading a million keys takes a tenth less CPU. Overwriting 1 GB takes two fifths less, and a quarter more memory.
+  // Later versions of V8 always do that, and lack the flag.
+  ...(process.versions.v8.startsWith("14.") && { "--external-memory-accounted-in-global-limit": "" }),
   // Waking helper threads for young objects or dead arrays costs more than it saves.
   "--no-parallel-scavenge": "",
   "--no-concurrent-array-buffer-sweeping": "",
