@@ -71,7 +71,7 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     const { code, stderr } = await place.runProcess(["recover", "--data", first, "--force"]);
     expect(code).toBe(1);
     expect(stderr).toContain(`is in use by process ${process.pid}.  DATA_LOCKED`);
-    expect(stderr).toContain("If that is another `quorate recover`, let it finish.");
+    expect(stderr).toContain("If another `quorate recover` runs, let it finish.");
     expect(readAgentFolder(first)).toEqual(before);
   });
 

@@ -490,9 +490,6 @@ describe("what up refuses", { timeout: 60_000 }, () => {
     expect(second.stderr.trimEnd().split("\n")).toHaveLength(2);
     const fresh = await place.run(["up", "--fresh", "--yes"]);
     expect(fresh.stderr).toContain("already running");
-    const unconfirmed = await place.run(["up", "--fresh"]);
-    expect(unconfirmed.code).toBe(2);
-    expect(unconfirmed.stderr).toContain(`.quorate is in use by process ${up.pid}`);
     // The agent's own lock keeps a second process out, too.
     const agent = await place.run(["agent", "--data", ".quorate/agent_1"]);
     expect(agent.code).toBe(1);

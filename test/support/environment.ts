@@ -1,5 +1,5 @@
 /** Gives all tests, and the processes that they start, the same environment. It keeps them away from the user's own agents and repositories. */
-import { accessSync, constants, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
 import { devNull, tmpdir } from "node:os";
 import { nearestWith, withParents } from "../../src/client/project.ts";
 
@@ -54,7 +54,7 @@ function temporaryParent(): string {
  */
 function inMemory(): string[] {
   const { npm_lifecycle_event: script, TMPDIR: named } = process.env;
-  if (process.platform !== "linux" || script !== "test" || named !== undefined) return [];
+  if (!existsSync("/proc/mounts") || script !== "test" || named !== undefined) return [];
   const mount = readFileSync("/proc/mounts", "utf8")
     .match(/ \/dev\/shm .*/g)
     ?.at(-1);

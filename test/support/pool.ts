@@ -1,7 +1,8 @@
 /**
  * Which worker runs which test file. Vitest gives the next file to any free worker. Then V8 compiles and optimizes all our code in each
  * worker. We keep simulations in few workers, which saves a tenth of the CPU time; a third kind of file gains nothing. Vitest has no
- * option for that. So a worker takes each request to run a file as its turn, and picks the file itself.
+ * option for that. So a worker takes each request to run a file as its turn, and picks the file itself. A file
+ * can't have its own `@vitest-environment` or `@module-tag` then.
  */
 import { relative } from "node:path";
 import {
@@ -30,6 +31,8 @@ const isForOneWorker = (project: TestProject): boolean => project.name === "paxo
 export class Sequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
+    // After a cancelled run, Vitest would forget the files whose turn went to another one, and not run them again.
+    if (this.ctx.config.watch) return sorted;
     const byProject = Map.groupBy(sorted, ({ project }) => project);
     runs = new Map(byProject.entries().map(([project, left]) => [project, { left, workers: 0 }]));
     // First, so that the other workers need not wait for that one at the end.
@@ -55,6 +58,11 @@ class PickingWorker extends ForksPoolWorker {
       const { logger } = this.#project.vitest;
       if (files !== "") logger.error(`A worker died in ${files}. Vitest may name another file below.`);
     });
+  }
+
+  override async stop(): Promise<void> {
+    this.#picked = [];
+    await super.stop();
   }
 
   override send(message: WorkerRequest): void {

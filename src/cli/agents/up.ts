@@ -10,7 +10,7 @@ import { agentFoldersIn, contentsOf } from "../cluster/cluster-folder.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { watchAgents } from "../cluster/running-agents.ts";
 import type { CommandContext } from "../context.ts";
-import { type Failure, usageFailure } from "../failure.ts";
+import type { Failure } from "../failure.ts";
 import {
   groupChoice,
   newCommand,
@@ -20,7 +20,6 @@ import {
   firstPortOption,
 } from "../options.ts";
 import type { GroupChoice } from "../../files/cluster-file.ts";
-import { lockHolder } from "../../files/folder-lock.ts";
 import { unlessEnded } from "../../faces/call.ts";
 import { confirm } from "../terminal/confirm.ts";
 import { dataHint, upFolder } from "../places.ts";
@@ -281,13 +280,6 @@ class UpPrinter {
 /** `--fresh` needs a confirmation: `--yes`, or an answer at the terminal. */
 async function confirmFresh(folder: string, context: CommandContext): Promise<void> {
   if (agentFoldersIn(folder).length === 0) return;
-  const holders = await Promise.all([folder, ...agentFoldersIn(folder)].map(lockHolder));
-  const pid = holders.find((holder) => holder !== undefined);
-  if (pid !== undefined)
-    throw usageFailure(
-      `${folder} is in use by process ${pid}, so --fresh has changed nothing.`,
-      `Stop its agents first: quorate down${dataHint(folder)}`,
-    );
   const what = `move aside what is in ${folder}, ${contentsOf(folder)}`;
   await confirm(
     context,

@@ -20,7 +20,7 @@ export interface AgentRow {
   readonly status: GroupStatus | undefined;
   /** Shown instead of a role if there is no status, such as `down`, `starting`, `paused` or `silent`. */
   readonly state: string;
-  /** `denied` or `overloaded`: we were refused, so it may well run. The table shows this instead of `state`. */
+  /** `denied` or `overloaded`: we could not ask it, so it may well run. The table shows this instead of `state`. */
   readonly cause?: string | undefined;
   /** Why it is down, or that its disk hangs. */
   readonly note: string;

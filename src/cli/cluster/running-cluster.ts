@@ -182,7 +182,7 @@ async function lockClusterFolder(folder: string): Promise<FolderLock> {
     if (before === undefined || inode() !== before)
       throw notDone(
         "DATA_LOCKED",
-        `${folder} is in use: another process has just moved it, as \`quorate up --fresh\` does.`,
+        `${folder} is in use: another process has just moved or removed it, as \`quorate up --fresh\` does.`,
         `See \`quorate status${dataHint(folder)}\` before you repeat this.`,
         error,
       );

@@ -114,8 +114,8 @@ type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
 /** The lock's own hint is to kill its holder, which would interrupt a recovery. */
 function explainLock(error: unknown): never {
   if (failureFrom(error).code !== "DATA_LOCKED") throw error;
-  const wait = "Nothing was changed. If that is another `quorate recover`, let it finish.";
-  throw withHint(error, (hint) => `${wait} If it is an agent: ${hint}`);
+  const wait = "Nothing was changed. If another `quorate recover` runs, let it finish.";
+  throw withHint(error, (hint) => `${wait} If not: ${hint}`);
 }
 
 function requireLost(

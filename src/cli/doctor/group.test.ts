@@ -506,7 +506,7 @@ test.each<[string, AgentView]>([
 ])("a needed voter that %s is neither late nor to be started", (_, view) => {
   const findings = groupFindings("main", [running("a", { status: { members: ["a", "b"] } }), view]);
   expect(findings.find(({ what }) => what.endsWith("missing: b"))?.toDo).toBe(
-    "They count as missing because they don't answer or take part, although they run: find out why.",
+    "They run, but don't answer or take part, so they count as missing. Find out why.",
   );
 });
 

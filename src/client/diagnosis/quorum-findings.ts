@@ -10,8 +10,7 @@ import { type AgentView, agentsReaching, isRunning, type KnownLeader, mayRunUnse
 import { namesakesOfKind } from "./namesakes.ts";
 
 const theyRun = "They run: find out why they don't answer or take part";
-const missingOnesRun =
-  "They count as missing because they don't answer or take part, although they run: find out why";
+const missingOnesRun = "They run, but don't answer or take part, so they count as missing. Find out why";
 
 /** For agents that answer and host a group, but give no status of it. A member that waits for its repair has none. */
 export const whyNoStatus =

@@ -36,7 +36,7 @@ export interface WorkOptions {
    * Called, and not awaited, after each failed attempt: `run` threw before the abort, or the task could not be acknowledged.
    * Default: the first error of each `work` call is reported as a process
    * warning, so that a bug in `run` does not go unnoticed. The error's message is also kept with the task until it is
-   * done. If `onError` throws, that worker ends, and `work` rejects once the others have ended. A transient `QuorateError`,
+   * done. If `onError` throws before the abort, that worker ends, and `work` rejects once the others have ended. A transient `QuorateError`,
    * such as `TIMEOUT`, only pauses the worker.
    */
   readonly onError?: ((error: unknown, task: Task) => void) | undefined;
