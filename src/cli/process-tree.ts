@@ -1,6 +1,6 @@
 /** Sends signals to a program and to the processes that it has started. */
 import { type ChildProcess, spawnSync } from "node:child_process";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { repeatsIgnoredMs } from "./interrupts.ts";
 
 /** How long we wait for processes that were told to end, and outlive the program. */
@@ -67,6 +67,10 @@ export class ProcessTree {
    * We send no second signal, because many programs would then skip their clean-up.
    */
   async terminated(remark?: (text: string) => void): Promise<void> {
+    // A signal to our whole group, like Ctrl-C, reaches both of us. But we may hear of the program's end first.
+    await setImmediate();
+    if (this.#ending === undefined && !this.#isGroup && this.root?.signalCode === "SIGINT")
+      this.signal("SIGINT");
     if (this.#ending === undefined) return;
     const endMs = performance.now() + endingMsMax;
     const waits = "waits for processes that the command has started; a second Ctrl-C or signal kills them";

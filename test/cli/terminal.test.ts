@@ -34,6 +34,17 @@ describe.runIf(process.platform === "linux")("at a terminal", () => {
     expect(shell.stdout).not.toContain("still run");
   });
 
+  test("a lock also waits if SIGINT ends its script before it has reached the lock itself", async () => {
+    await using place = new Workplace();
+    await place.serve();
+    const step = "(: >runs; until test -e go; do sleep 0.1; done) & until test -e runs; do :; done";
+    const shell = inShell(place, `"$@" lock a -- sh -c '${step}; kill -INT $$'; echo over`);
+    await shell.shows(/waits for processes|over/);
+    writeFileSync("go", "");
+    await shell.exited;
+    expect(shell.stdout).toContain("waits for processes");
+  });
+
   test("a lock does not end what its script had left in the background before it", async () => {
     await using place = new Workplace();
     await place.serve();

@@ -92,10 +92,8 @@ export function queueWorkCommand(context: CommandContext): Command {
         const onError = (error: unknown, task: Task): void => {
           // `run` has already printed all other failures.
           if (task !== finished) return;
-          const { code } = failureFrom(error);
-          context.printers.err.line(
-            `task ${task.id} could not be acknowledged (${code}): a worker may do it again`,
-          );
+          const what = `task ${task.id} could not be acknowledged (${failureFrom(error).code})`;
+          context.printers.err.line(`${what}: a worker may do it again`);
         };
         await queues.work(queue, runOrThrow, { ttlMs, signal, onError });
         failed.signal.throwIfAborted();
