@@ -23,7 +23,8 @@ export class Siblings {
 
   newRequestId(): string {
     this.#requestCount += 1;
-    return `${this.requestPrefix}.${this.#requestCount.toString(36)}`;
+    // `join` gives a flat string. A template gives a rope, for which `JSON.stringify` of each command takes nearly twice as long.
+    return [this.requestPrefix, this.#requestCount.toString(36)].join(".");
   }
 
   /** The callers that wait for leases of this state machine, by lease name. */
