@@ -234,7 +234,10 @@ export class Table {
     return { rows, next: {} };
   }
 
-  /** Notifies the watchers of `topic` or of a prefix of it. */
+  /**
+   * Notifies the watchers of `topic` or of a prefix of it. This is a quarter of the time that a lease's command takes to apply. Binary
+   * news would save half of that, but each machine would need a codec, and each read a conversion to JSON.
+   */
   notify(topic: string, news: object): void {
     this.history.push("written", this.index, recordOf(topic, news));
   }

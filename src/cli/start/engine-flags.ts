@@ -9,7 +9,7 @@ const engineFlags = {
   "--heap-growing-percent": "=100",
   // V8 would also scan the heap after every 64 MB of buffers, however large the state is. With this it waits until they have grown by 30 %.
   // Writing or loading a million keys takes a tenth less CPU. Overwriting 1 GB takes two fifths less, and a quarter more memory.
-  // Later versions of V8 always do that, and lack the flag.
+  // Only for the V8 that we have tried: one that lacks a flag prints an error.
   ...(process.versions.v8.startsWith("14.") && { "--external-memory-accounted-in-global-limit": "" }),
   // Waking helper threads for young objects or dead arrays costs more than it saves.
   "--no-parallel-scavenge": "",
