@@ -47,7 +47,11 @@ async function resultsOf({ file, test, title, mechanism = "raft" }, change) {
   vitest.setGlobalTestNamePattern(RegExp.escape(title));
   const specifications = await vitest.globTestSpecifications([test]);
   await vitest.runTestSpecifications(specifications);
-  const tests = specifications.flatMap(({ testModule }) => [...(testModule?.children.allTests() ?? [])]);
+  const modules = specifications.flatMap(({ testModule }) => testModule ?? []);
+  // If a file does not load or a hook fails, its tests are skipped, and have no error of their own.
+  for (const suite of modules.flatMap((module) => [module, ...module.children.allSuites()]))
+    for (const { message } of suite.errors()) console.error(`${test}: ${message}`);
+  const tests = modules.flatMap((module) => [...module.children.allTests()]);
   return tests.filter(({ name }) => name === title).map((one) => one.result());
 }
 
