@@ -6,8 +6,9 @@ import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { freePort } from "../test/support/ports.ts";
 import { GrpcConnection } from "./grpc-connection.ts";
-import { endProcess, freePort } from "./processes.ts";
+import { endProcess } from "./processes.ts";
 
 /** We never renew a lease, so it must outlast the run. */
 const leaseSeconds = 86_400;

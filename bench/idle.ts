@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connect, map } from "../dist/index.js";
-import { costDuring, endProcess, freePort } from "./processes.ts";
+import { freePort } from "../test/support/ports.ts";
+import { costDuring, endProcess } from "./processes.ts";
 import { median } from "./report.ts";
 
 export interface IdleGroup {

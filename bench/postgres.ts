@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import pg from "pg";
-import { endProcess, freePort } from "./processes.ts";
+import { freePort } from "../test/support/ports.ts";
+import { endProcess } from "./processes.ts";
 
 const versions = "/usr/lib/postgresql";
 /** Postgres and PgBouncer refuse to run as root. */

@@ -1,7 +1,6 @@
-/** Ports, folders and the end of other processes, and what they cost. Costs come from Linux's /proc; elsewhere their columns stay empty. */
+/** Folders and the end of other processes, and what they cost. Costs come from Linux's /proc; elsewhere their columns stay empty. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 
 export interface ProcessCost {
@@ -72,20 +71,4 @@ export async function withFolder<T>(parent: string, work: (folder: string) => Pr
     cleaner.kill();
     rmSync(folder, { recursive: true, force: true });
   }
-}
-
-/** A TCP port of loopback that was free a moment ago. */
-export async function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      server.close(() =>
-        typeof address === "object" && address !== null
-          ? resolve(address.port)
-          : reject(new Error("no port")),
-      );
-    });
-  });
 }

@@ -3,7 +3,8 @@ import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { endProcess, freePort } from "./processes.ts";
+import { freePort } from "../test/support/ports.ts";
+import { endProcess } from "./processes.ts";
 
 export interface RedisOptions {
   /** Default `always`: as durable as our own writes. */

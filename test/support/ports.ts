@@ -1,4 +1,4 @@
-/** Ports for test agents. */
+/** Ports for the servers of tests and benchmarks. Port 0 would not do: the system may choose the same one again before its server listens. */
 import { createServer } from "node:net";
 
 /** The system only hands out ports from 32,768 on by itself. We use lower ones, so that an agent finds its port free after a restart. Each test worker has its own range. */
