@@ -52,14 +52,14 @@ test.runIf(missing !== undefined)(`the tests of databases are left out: ${missin
 );
 
 describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, () => {
+  const servers = new AsyncDisposableStack();
   beforeAll(async () => {
     ensureBuilt();
-    [postgres, etcd] = await Promise.all([startPostgres(tmpdir()), startEtcd(tmpdir())]);
+    postgres = servers.adopt(await startPostgres(tmpdir()), async (server) => server.stop());
+    etcd = servers.adopt(await startEtcd(tmpdir()), async (cluster) => cluster.stop());
     pooler = await postgres.startPooler();
   });
-  afterAll(async () => {
-    await Promise.all([postgres.stop(), etcd.stop()]);
-  });
+  afterAll(async () => servers.disposeAsync());
 
   describe.each(["PgBouncer", "etcd"] as const)("in %s", (engine) => {
     describe("passes the acceptance tests for disks", () => {
