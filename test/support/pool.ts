@@ -60,6 +60,7 @@ class PickingWorker extends ForksPoolWorker {
     });
   }
 
+  /** A forced stop sends no `stop` message. After that message, a worker may exit before this call. */
   override async stop(): Promise<void> {
     this.#picked = [];
     await super.stop();
