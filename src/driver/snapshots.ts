@@ -23,7 +23,10 @@ const pausedMicros = microsFromMs(limits.snapshotPausedMsMax);
 const checkAgainMicros = microsFromMs(limits.transferAnswerMsMax);
 /** An early snapshot is due once the log has this share of the last snapshot's size. */
 const earlyShare = 1 / 4;
-/** Early snapshots write at most 10 MB a second, so a group under heavy load takes none. */
+/**
+ * Early snapshots write at most 10 MB a second, so a group under heavy load takes none. With a million keys under full load, a snapshot
+ * at half the size would shorten a restart after `kill -9` by a quarter, but cost an eighth of the writes. At a quarter, they can't keep up.
+ */
 const earlyBytesPerMicro = 10;
 
 /** A snapshot that is being taken. */
