@@ -91,6 +91,7 @@ export class GroupHub implements GroupObserver {
   #led: { readonly leader: AgentId; readonly term: number } | undefined;
   #owesInterrupt = false;
   #leaderChanges = 0;
+  #hasOneMember = false;
   #closed = false;
   /** The logged time of the last applied entry; 0 before the first. */
   #loggedMicros = 0;
@@ -125,7 +126,7 @@ export class GroupHub implements GroupObserver {
     this.#lastBefore = last;
     this.#updateProblem();
     this.#reporter.decided?.(committed, decidedMembers);
-    this.#reporter.members?.(members);
+    this.#noteMembers(members);
   }
 
   /** Cheap, unlike `status`. */
@@ -136,6 +137,11 @@ export class GroupHub implements GroupObserver {
   /** The newest that this agent knows of. Undefined until the group is up. */
   get members(): Members | undefined {
     return this.#hosted?.status().members;
+  }
+
+  /** Learners count, too. Cheap, unlike `members`. */
+  get hasOneMember(): boolean {
+    return this.#hasOneMember;
   }
 
   /** Whether this agent is among the members that it knows to be decided. Undefined until the group is up. */
@@ -252,8 +258,13 @@ export class GroupHub implements GroupObserver {
   }
 
   membersChanged(members: Members): void {
-    this.#reporter.members?.(members);
+    this.#noteMembers(members);
     this.#tellStatus();
+  }
+
+  #noteMembers(members: Members): void {
+    this.#hasOneMember = allMembers(members).size === 1;
+    this.#reporter.members?.(members);
   }
 
   /** The restored state may include unanswered commands. Their proposers retry, and get the stored answers. */

@@ -15,6 +15,7 @@ import { limits } from "../../core/limits.ts";
 import { rulesNumberMax } from "../../core/rules.ts";
 import { wireVersionMax, wireVersionMin, type WireVersion } from "../../core/wire-version.ts";
 import { formatAddress, requireReach, type HostPort } from "../../platform/address.ts";
+import { BusyPoll } from "./busy-poll.ts";
 import { ClientConnection, type ClientServices } from "./client-connection.ts";
 import {
   Connection,
@@ -70,6 +71,7 @@ export interface AgentServerOptions {
 }
 
 export class AgentServer {
+  readonly busyPoll: BusyPoll = new BusyPoll();
   readonly #options: AgentServerOptions;
   readonly #versionMax: WireVersion;
   readonly #servers: Server[] = [];
@@ -163,6 +165,7 @@ export class AgentServer {
   /** Stops listening and closes every connection of a client. Resolves when the ports are free. */
   async close(): Promise<void> {
     this.#closed = true;
+    this.busyPoll.stop();
     for (const refusals of Object.values(this.#refusals)) refusals.close();
     this.#entrance?.close();
     for (const stranger of this.#strangers) stranger.close("the agent closes");

@@ -4,6 +4,7 @@ import { FakeAgent, fakeCluster } from "../../../test/support/fake-agent.ts";
 import type { FakeGroup } from "../../../test/support/fake-group.ts";
 import { freePort, pause, until } from "../../../test/support/runtime.ts";
 import { ByteReader, concatBytes } from "../../core/bytes.ts";
+import { agentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { readToEnd } from "../../log/layout.ts";
 import { ClientPool } from "../../client/client-pool.ts";
@@ -23,6 +24,28 @@ test("a client's commands wait for those of others to share a sync, unless it pr
     await until(() => proposals.length > at, "the command is proposed");
   }
   expect(proposals.map(({ isWholeBatch }) => isWholeBatch)).toEqual([false, true, false, false]);
+});
+
+test("the agent polls only for single commands of one client, and only in a group of one member", async () => {
+  const { agents, groups } = await fakeCluster(1);
+  const group = groups[0]!;
+  const { busyPoll } = agents[0]!.server;
+  const calls: string[] = [];
+  for (const name of ["extend", "stop"] as const)
+    vi.spyOn(busyPoll, name).mockImplementation(() => void calls.push(name));
+  const [one, other] = [await connectRaw(agents[0]!), await connectRaw(agents[0]!)];
+  const propose = async (client: typeof one, ...commands: Uint8Array[]): Promise<string | undefined> => {
+    client.send("propose", (writer) => writer.uint8(0).raw(concatBytes(commands)));
+    await until(() => calls.length > 0, "the commands arrive");
+    return calls.pop();
+  };
+  await propose(one, command(5, 1));
+  expect(await propose(one, command(5, 2))).toBe("extend");
+  expect(await propose(one, command(5, 3), command(5, 4))).toBe("stop");
+  expect(await propose(other, command(6, 1))).toBe("stop");
+  expect(await propose(other, command(6, 2))).toBe("extend");
+  group.change({ ...group.members, learners: [agentId("agent_2")] });
+  expect(await propose(other, command(6, 3))).toBe("stop");
 });
 
 describe("a client that breaks the rules is closed with one line, and nothing else changes:", () => {

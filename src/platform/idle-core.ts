@@ -1,0 +1,23 @@
+/** Asks Linux whether the machine has a core to spare. */
+import { readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+
+let coreCount: number | undefined;
+
+/** Whether one of our cores has nothing to run at this moment. False if we can't tell, as outside Linux. */
+export function hasIdleCore(): boolean {
+  try {
+    return showsIdleCore(readFileSync("/proc/loadavg", "utf8"), (coreCount ??= availableParallelism()));
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * The fourth field of `/proc/loadavg` begins with the number of runnable threads. Ours is one of them, so 0 means that a sandbox does
+ * not count. A container may see those of the whole machine, and then miss an idle core.
+ */
+export function showsIdleCore(loadavg: string, cores: number): boolean {
+  const runnable = Number.parseInt(loadavg.split(" ")[3] ?? "", 10);
+  return runnable > 0 && runnable < cores;
+}
