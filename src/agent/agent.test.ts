@@ -19,6 +19,7 @@ import { findAgentSockets, findDataFolder } from "../client/find-socket.ts";
 import { lockHolder } from "../files/folder-lock.ts";
 import type { GroupOptions, GroupTuning } from "../driver/group-options.ts";
 import { Hosting } from "./hosting.ts";
+import { BusyPoll } from "./server/busy-poll.ts";
 import { LocalGateway } from "./local-gateway.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { programVersion } from "../platform/program-version.ts";
@@ -79,6 +80,17 @@ describe("one agent", () => {
     const values = await decidedValues((await clientOf([agent.socketPath])).gateway("main"), last);
     expect(values.toSorted()).toEqual(["a", "b", "c", "d"]);
     expect(values.at(-1)).toBe("d");
+  });
+
+  test.each([
+    ["leaves the event loop of another program idle", {}, false],
+    ["polls in a process of its own", { ownsProcess: true }, true],
+  ])("%s", async (_, options, polls) => {
+    const agent = await startAlone(options);
+    const session = await new TestSession((await clientOf([agent.address])).gateway("main")).open();
+    using extend = vi.spyOn(BusyPoll.prototype, "extend");
+    await session.decide("a");
+    expect(extend.mock.calls.length > 0).toBe(polls);
   });
 
   test("finishes a snapshot before it stops, and starts from it", async () => {

@@ -95,6 +95,11 @@ export interface AgentOptions extends GroupTuning, PlaceOptions {
   /** For members that misbehave in tests and demonstrations: all messages of the groups pass through it. */
   readonly speaksThrough?: SpeaksThrough;
   readonly storage?: Storage;
+  /**
+   * The process does nothing else, so the agent may poll for a busy caller. In another program that would triple the event loop's
+   * utilization, by which servers shed load or scale.
+   */
+  readonly ownsProcess?: boolean;
   /** Silent by default. */
   readonly logger?: Logger | undefined;
   /**
@@ -495,6 +500,7 @@ export class AgentRuntime {
       forBrowsers: asker.credentials && new BrowserCertificate(folder.path, asker.credentials, logger),
       credentials: asker.credentials,
       wireVersionMax: this.#checked.wireVersionMax,
+      polls: this.#options.ownsProcess,
       logger,
       clients: {
         scheduler,

@@ -78,6 +78,7 @@ export class FakeAgent {
       network: this.network,
       credentials,
       wireVersionMax: versionMax,
+      polls: true,
       logger: this.notes,
       clients: {
         scheduler,

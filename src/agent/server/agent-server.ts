@@ -67,11 +67,13 @@ export interface AgentServerOptions {
   readonly http?: ((socket: Socket, visitor: Visitor) => void) | undefined;
   /** Speak no version above this one. Default: the newest. */
   readonly wireVersionMax?: WireVersion;
+  /** Whether it may keep the event loop awake for a busy caller. */
+  readonly polls?: boolean | undefined;
   readonly logger: Logger;
 }
 
 export class AgentServer {
-  readonly busyPoll: BusyPoll = new BusyPoll();
+  readonly busyPoll: BusyPoll | undefined;
   readonly #options: AgentServerOptions;
   readonly #versionMax: WireVersion;
   readonly #servers: Server[] = [];
@@ -94,6 +96,7 @@ export class AgentServer {
 
   constructor(options: AgentServerOptions) {
     this.#options = options;
+    this.busyPoll = options.polls === true ? new BusyPoll() : undefined;
     this.#versionMax = options.wireVersionMax ?? wireVersionMax;
     const { logger } = options;
     this.#refusals = { members: new Refusals(logger), strangers: new Refusals(logger) };
@@ -165,7 +168,7 @@ export class AgentServer {
   /** Stops listening and closes every connection of a client. Resolves when the ports are free. */
   async close(): Promise<void> {
     this.#closed = true;
-    this.busyPoll.stop();
+    this.busyPoll?.stop();
     for (const refusals of Object.values(this.#refusals)) refusals.close();
     this.#entrance?.close();
     for (const stranger of this.#strangers) stranger.close("the agent closes");

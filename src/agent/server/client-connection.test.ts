@@ -29,7 +29,7 @@ test("a client's commands wait for those of others to share a sync, unless it pr
 test("the agent polls only for single commands of one client, and only in a group of one member", async () => {
   const { agents, groups } = await fakeCluster(1);
   const group = groups[0]!;
-  const { busyPoll } = agents[0]!.server;
+  const busyPoll = agents[0]!.server.busyPoll!;
   const calls: string[] = [];
   for (const name of ["extend", "stop"] as const)
     vi.spyOn(busyPoll, name).mockImplementation(() => void calls.push(name));

@@ -134,6 +134,7 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
   const { gossip, electionTimeout, ...given } = options;
   const tuned = {
     ...given,
+    ownsProcess: true,
     ...(electionTimeout !== undefined && timingsFor(electionTimeout)),
     ...(gossip !== undefined && { gossip: gossip === "off" ? (false as const) : { profile: gossip } }),
   };
