@@ -4,7 +4,10 @@ import { availableParallelism } from "node:os";
 
 let coreCount: number | undefined;
 
-/** Whether one of our cores has nothing to run at this moment. False if we can't tell, as outside Linux. */
+/**
+ * Whether one of our cores has nothing to run at this moment. False if we can't tell, as outside Linux. A CPU limit of cgroup v2 lowers
+ * the number of cores. With v1, libuv 1.52 misses limits below one core, and does not look in `/sys/fs/cgroup/cpu`.
+ */
 export function hasIdleCore(): boolean {
   try {
     return showsIdleCore(readFileSync("/proc/loadavg", "utf8"), (coreCount ??= availableParallelism()));

@@ -40,6 +40,7 @@ export interface AgentOptions extends Pick<RuntimeOptions, PassedOn> {
   readonly join?: readonly string[];
   readonly gossip?: GossipProfile | "off";
   readonly electionTimeout?: number;
+  readonly polling?: boolean;
   readonly logLevel: string;
 }
 
@@ -101,6 +102,7 @@ export function agentCommand(context: CommandContext): Command {
       "let clients without a token or certificate do everything here, if all admins' tokens are lost",
     )
     .option("--lease-reads", "as the leader, answer reads without asking the others; relies on the clocks")
+    .option("--no-polling", "never spend a whole core to answer one busy caller sooner")
     .addOption(
       new Option("--log-level <level>", "lowest level to log")
         .choices(["error", "warn", "info"])
@@ -131,13 +133,7 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
   setAgentFlags();
   // An agent goes on if its output has no reader or no room.
   process.stdout.on("error", () => {});
-  const { gossip, electionTimeout, ...given } = options;
-  const tuned = {
-    ...given,
-    ownsProcess: true,
-    ...(electionTimeout !== undefined && timingsFor(electionTimeout)),
-    ...(gossip !== undefined && { gossip: gossip === "off" ? (false as const) : { profile: gossip } }),
-  };
+  const tuned = runtimeOptionsOf(options);
   if (options.database !== undefined) {
     const logger = await loggerOf("agent_1", options);
     await (
@@ -205,6 +201,17 @@ export function checkedAgent(options: AgentOptions): ReturnType<typeof readAgent
   // As if it had keys: they may be put there later, and the start checks again.
   checkPlaces(agentId(id), placesOf(options, id, file.agents), {});
   return { id, file };
+}
+
+/** The command's options in the runtime's terms. */
+export function runtimeOptionsOf(options: AgentOptions): Partial<RuntimeOptions> {
+  const { gossip, electionTimeout, polling = true, ...given } = options;
+  return {
+    ...given,
+    ownsProcess: polling,
+    ...(electionTimeout !== undefined && timingsFor(electionTimeout)),
+    ...(gossip !== undefined && { gossip: gossip === "off" ? false : { profile: gossip } }),
+  };
 }
 
 /** The default timings, scaled to this shortest election timeout. */
