@@ -9,7 +9,10 @@ import type { Clock } from "../../driver/world.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { hasIdleCore } from "../../platform/idle-core.ts";
 
-/** The longest time from one command to the next, and so the longest that we poll in vain. A slow disk or caller rules polling out. */
+/**
+ * The longest time from one command to the next, and so the longest that we poll in vain. A slow disk or caller rules polling out.
+ * On a slow machine, 4 ms gained less than a tenth of the locks, and cost a third of a core more.
+ */
 const gapMicrosMax = 1000;
 /** We look for an idle core after so many commands in a row. A lock that is taken and released now and then stays below that. */
 const commandsPerLook = 16;
