@@ -13,8 +13,8 @@ interface Known {
   readonly value: Uint8Array | undefined;
 }
 
-/** Head (12), code (1), key length (2), key (up to 3), and the value. */
-const largestBytes = 18 + 400;
+/** Head (4), code (1), key length (2), key (up to 3), and the value. */
+const largestBytes = 10 + 400;
 
 const value = (length: number, version: number): Uint8Array => new Uint8Array(length).fill(version % 251);
 
@@ -80,8 +80,8 @@ describe("a history of changes", () => {
 
   it("drops no more than it must: the ring is full except for less than the largest change", () => {
     const history = new ChangeHistory(1_000_000, 10_000);
-    // Head (12), code (1), key length (2), key (1), and the value.
-    const bytesMax = 16 + 106;
+    // Head (4), code (1), key length (2), key (1), and the value.
+    const bytesMax = 8 + 106;
     for (let version = 1; version <= 500; version++) {
       history.push("written", version, recordOf("k", value(100 + (version % 7), version)));
       const gone = read(history, "", 1);

@@ -13,17 +13,15 @@ import {
   type MachineChange,
   Queue,
   readUint32,
-  readUint53,
   writeUint32,
-  writeUint53,
 } from "../core/index.ts";
 import { firstPosition } from "../core/search.ts";
 import { compareKeys } from "./key-order.ts";
 import { keyEnd, keyStart } from "./map-record.ts";
 
 const ringBytesAtFirst = 1024;
-/** Each change is preceded by its version and length. */
-const headBytes = 12;
+/** Each change is preceded by its length. */
+const headBytes = 4;
 const changesPerBlock = 512;
 /** Sorting a block costs about as much as this many scans. */
 const scansBeforeSorting = 16;
@@ -40,6 +38,8 @@ export class ChangeHistory {
   #ring: Uint8Array;
   /** Offsets of the changes, oldest first. No change wraps around the end of the ring. */
   #starts = new Queue<number>();
+  /** Their versions. Not in the ring, where reading that of the oldest change would miss the cache. */
+  #versions = new Queue<number>();
   #end = 0;
   /** The history is complete from this index on. */
   #earliest = 1;
@@ -56,20 +56,22 @@ export class ChangeHistory {
 
   /** `deleted` takes a record without a value. `decodeMapChange` reads the bytes. */
   push(kind: "written" | "deleted", version: number, record: Uint8Array): void {
+    // First, because the usual limit is a power of two: one change more would double both queues.
+    if (this.#starts.count === this.#changesMax) this.#forgetOldest();
     const byteLength = 1 + record.length;
     const start = this.#roomFor(headBytes + byteLength);
-    writeUint53(this.#ring, start, version);
-    writeUint32(this.#ring, start + 8, byteLength);
+    writeUint32(this.#ring, start, byteLength);
     this.#ring[start + headBytes] = kind === "written" ? 1 : 0;
     this.#ring.set(record, start + headBytes + 1);
     this.#starts.push(start);
+    this.#versions.push(version);
     this.#end = start + headBytes + byteLength;
-    if (this.#starts.count > this.#changesMax) this.#forgetOldest();
   }
 
   /** Drops all changes. The next one is at `earliest` or later. */
   reset(earliest: number): void {
     this.#starts = new Queue();
+    this.#versions = new Queue();
     this.#end = 0;
     this.#earliest = earliest;
     this.#blocks.clear();
@@ -77,9 +79,15 @@ export class ChangeHistory {
 
   /**
    * Changes of keys that start with `prefix`, in UTF-8. All changes of one index are returned together, even if that
-   * exceeds `changesMax`, because a watcher continues with the next index.
+   * exceeds `changesMax`, because a watcher continues with the next index. `expand` gives a change as watchers get it, if it is stored
+   * in a shorter form.
    */
-  read(prefix: Uint8Array, from: number, changesMax: number): Changes {
+  read(
+    prefix: Uint8Array,
+    from: number,
+    changesMax: number,
+    expand?: (change: Uint8Array) => Uint8Array,
+  ): Changes {
     if (from < this.#earliest) {
       // Index 0 means all changes, which may still be complete.
       if (from !== 0 || this.#earliest !== 1) return { kind: "compacted", earliest: this.#earliest };
@@ -87,17 +95,17 @@ export class ChangeHistory {
     const changes: MachineChange[] = [];
     let byteLength = 0;
     const { count } = this.#starts;
-    const first = firstPosition(0, count, (place) => this.#versionAt(place) >= from);
+    const first = firstPosition(0, count, (place) => this.#versions.at(place) >= from);
     for (let place = this.#find(prefix, first); place < count; place = this.#find(prefix, place + 1)) {
-      const bytes = this.#at(place);
-      const index = this.#versionAt(place);
+      const bytes = expand?.(this.#at(place)) ?? this.#at(place);
+      const index = this.#versions.at(place);
       byteLength += bytes.length;
       const isFull =
         changes.length >= changesMax || (changes.length > 0 && byteLength > limits.mapRangeBytesMax);
       if (isFull && changes.at(-1)?.index !== index) return { kind: "changes", changes, through: index - 1 };
       changes.push({ index, bytes: bytes.slice() });
     }
-    const through = first < count ? this.#versionAt(count - 1) : Math.max(from - 1, 0);
+    const through = first < count ? this.#versions.at(count - 1) : Math.max(from - 1, 0);
     return { kind: "changes", changes, through };
   }
 
@@ -141,18 +149,14 @@ export class ChangeHistory {
     return this.#starts.at(place) + headBytes + 1;
   }
 
-  #versionAt(place: number): number {
-    return readUint53(this.#ring, this.#starts.at(place));
-  }
-
   #at(place: number): Uint8Array {
     const from = this.#starts.at(place) + headBytes;
-    return this.#ring.subarray(from, from + readUint32(this.#ring, from - 4));
+    return this.#ring.subarray(from, from + readUint32(this.#ring, from - headBytes));
   }
 
   /** Other changes of the same index count as dropped, too: watchers get all of an index or nothing. */
   #forgetOldest(): void {
-    this.#earliest = this.#versionAt(0) + 1;
+    this.#earliest = this.#versions.take() + 1;
     this.#starts.take();
     if (this.#dropped % changesPerBlock === 0) this.#blocks.delete(this.#dropped / changesPerBlock);
     this.#dropped += 1;
