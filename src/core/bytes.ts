@@ -1,6 +1,7 @@
 /** Reads and writes little-endian numbers without allocating objects. 8-byte numbers stay below 2^53, where JavaScript is exact. */
 import { assert } from "./assert.ts";
 import { MalformedError } from "./errors.ts";
+import { flatBytesMax, writeFlatObject } from "./flat-json.ts";
 import { decodeText, encodeTextInto, utf8BytesMax } from "./text.ts";
 
 export const emptyBytes: Uint8Array = new Uint8Array(0);
@@ -174,7 +175,10 @@ export class ByteWriter {
 
   /** Writes plain data as JSON in UTF-8, without its length. */
   json(plain: unknown): this {
-    return this.characters(JSON.stringify(plain));
+    const at = this.#reserve(flatBytesMax);
+    const end = writeFlatObject(plain, this.#bytes, at);
+    this.#length = end ?? at;
+    return end === undefined ? this.characters(JSON.stringify(plain)) : this;
   }
 
   zeros(byteLength: number): this {

@@ -8,7 +8,7 @@ import {
   type StateMachine,
 } from "../core/index.ts";
 import { decodeName } from "../core/text.ts";
-import { flatObjectAt } from "../core/flat-json.ts";
+import { FlatObject, flatObjectAt } from "../core/flat-json.ts";
 import { type Json, jsonAt } from "../core/json.ts";
 
 export interface MachineCall {
@@ -16,12 +16,18 @@ export interface MachineCall {
   readonly argument: Json | undefined;
 }
 
+/** A call whose argument may still be a list of fields, from which a table reads what it needs. */
+export interface FlatCall {
+  readonly name: string;
+  readonly argument: Json | FlatObject | undefined;
+}
+
 /** For results, which are plain data. */
 export const resultCodec: Codec<Json | undefined> = {
   write(value, writer) {
     if (value !== undefined) writer.json(value);
   },
-  decode: (bytes) => dataAt(bytes, 0, bytes.length),
+  decode: (bytes) => toPlain(dataAt(bytes, 0, bytes.length)),
 };
 
 export const callCodec: Codec<MachineCall> = {
@@ -34,16 +40,26 @@ export const callCodec: Codec<MachineCall> = {
     return { name: reader.text(), argument: resultCodec.decode(reader.rest()) };
   },
   decodeAt(bytes, from, to) {
-    const start = from + 2;
-    const end = start > to ? start : start + readUint16(bytes, from);
-    // Let `decode` throw: its error message is part of the replicated state.
-    if (end > to) return callCodec.decode(bytes.subarray(from, to));
-    const name = decodeName(bytes, start, end);
-    return { name, argument: dataAt(bytes, end, to) };
+    const { name, argument } = flatCallAt(bytes, from, to);
+    return { name, argument: toPlain(argument) };
   },
 };
 
-function dataAt(bytes: Uint8Array, from: number, to: number): Json | undefined {
+/** Like `callCodec.decodeAt`, but does not build the object of a flat argument. */
+export function flatCallAt(bytes: Uint8Array, from: number, to: number): FlatCall {
+  const start = from + 2;
+  const end = start > to ? start : start + readUint16(bytes, from);
+  // Let `decode` throw: its error message is part of the replicated state.
+  if (end > to) return callCodec.decode(bytes.subarray(from, to));
+  const name = decodeName(bytes, start, end);
+  return { name, argument: dataAt(bytes, end, to) };
+}
+
+function toPlain(data: FlatCall["argument"]): Json | undefined {
+  return data instanceof FlatObject ? data.toPlain() : data;
+}
+
+function dataAt(bytes: Uint8Array, from: number, to: number): FlatCall["argument"] {
   return from === to ? undefined : (flatObjectAt(bytes, from, to) ?? jsonAt(bytes, from, to));
 }
 

@@ -3,25 +3,25 @@
  * agent must reject the same ones.
  */
 import { isWellFormed, limits, MalformedError, utf8BytesMax, utf8Length } from "../core/index.ts";
+import { FlatObject } from "../core/flat-json.ts";
 import { isNestedWithin, type Json } from "../core/json.ts";
 
 /** Far more than our clients send. Much deeper values would overflow the stack in the middle of a command. */
 const depthMax = 1000;
 
 export class Fields {
-  readonly #fields: Readonly<Record<string, Json>>;
+  readonly #fields: Readonly<Record<string, Json>> | FlatObject;
 
   /** Throws `MalformedError`, as do all methods. */
-  constructor(argument: Json | undefined) {
-    if (typeof argument !== "object" || argument === null || Array.isArray(argument))
-      throw new MalformedError("the argument is not an object");
-    if (!isNestedWithin(depthMax, argument)) throw new MalformedError("the argument is nested too deeply");
-    this.#fields = argument as Readonly<Record<string, Json>>;
+  constructor(argument: Json | FlatObject | undefined) {
+    this.#fields = argument instanceof FlatObject ? argument : checkedObject(argument);
   }
 
   /** Any value; undefined if the field is absent. */
   value(name: string): Json | undefined {
-    return Object.hasOwn(this.#fields, name) ? this.#fields[name] : undefined;
+    const fields = this.#fields;
+    if (fields instanceof FlatObject) return fields.get(name);
+    return Object.hasOwn(fields, name) ? fields[name] : undefined;
   }
 
   /** A text of 1 to `limits.nameBytesMax` bytes without zero characters, which separate names in row keys. */
@@ -49,4 +49,11 @@ export class Fields {
     if (Number.isSafeInteger(number) && Number(number) >= min && Number(number) <= max) return Number(number);
     throw new MalformedError(`${field} is not a whole number from ${min} to ${max}`);
   }
+}
+
+function checkedObject(argument: Json | undefined): Readonly<Record<string, Json>> {
+  if (typeof argument !== "object" || argument === null || Array.isArray(argument))
+    throw new MalformedError("the argument is not an object");
+  if (!isNestedWithin(depthMax, argument)) throw new MalformedError("the argument is nested too deeply");
+  return argument as Readonly<Record<string, Json>>;
 }

@@ -6,7 +6,7 @@
  *
  * There are no timers: the next command for a lease finds out what has expired, and waiting clients send one in time.
  */
-import { limits, MalformedError } from "../core/index.ts";
+import { ByteReader, type Codec, limits, MalformedError } from "../core/index.ts";
 import type { Fields } from "./fields.ts";
 import type { Json } from "../core/json.ts";
 import {
@@ -73,12 +73,28 @@ export type LeaseNews = {
   readonly place: number;
 };
 
+const newsCodec: Codec<LeaseNews> = {
+  write({ kind, holder, token, place }, writer) {
+    writer
+      .uint8(kind === "held" ? 1 : 0)
+      .text(holder)
+      .uint53(token)
+      .uint32(place);
+  },
+  decode(bytes) {
+    const reader = new ByteReader(bytes);
+    const kind = reader.uint8() === 1 ? "held" : "ended";
+    return { kind, holder: reader.text(), token: reader.uint53(), place: reader.uint32() };
+  },
+};
+
 interface SweepCursor {
   readonly key: string;
   /** When the last sweep of all leases ended. Absent under the first rules. */
   readonly at?: number;
 }
 
+const leasePrefix = "lease ";
 const seenKey = "seen";
 /** Pause between two sweeps for expired leases. */
 const sweepPauseMs = 1000;
@@ -113,7 +129,7 @@ export const leaseParts: TableMachineParts = {
       return stateOf(table, name, table.get<Lease>(leaseKey(name)) ?? free(1), clock);
     },
     list: (table, fields, clock) => {
-      const { rows, next } = table.page<Lease>(leaseKey(""), fields);
+      const { rows, next } = table.page<Lease>(leasePrefix, fields);
       const leases = rows.map(({ key, value }) => stateOf(table, key, value, clock));
       return { leases: leases.filter(({ holders, waiting }) => holders.length > 0 || waiting > 0), ...next };
     },
@@ -140,8 +156,8 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
     expireSome(table, context);
     if (table.size >= limits.leasesMax) return { kind: "crowded" } satisfies AcquireAnswer;
   }
-  let lease = expireAndGrant(table, name, found ?? free(places), context);
-  if (isFree(lease)) lease = free(places);
+  let lease = found && expireAndGrant(table, name, found, context);
+  if (lease === undefined || isFree(lease)) lease = free(places);
   if (lease.places !== places) {
     store(table, name, lease);
     return { kind: "otherPlaces", places: lease.places } satisfies AcquireAnswer;
@@ -155,7 +171,7 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
   }
   if (lease.holdings.length < lease.places) {
     const holding = grant(table, name, lease, { claim, holder: context.proposer, until }, context);
-    store(table, name, { ...lease, holdings: [...lease.holdings, holding] });
+    store(table, name, withHoldings(lease, [...lease.holdings, holding]));
     return { kind: "held", token: holding.token, place: holding.place } satisfies AcquireAnswer;
   }
   const busy = busyWith(lease, context);
@@ -245,9 +261,10 @@ function endHolding(
 ): Json {
   if (found === undefined) return { kind: "lost" } satisfies ReleaseAnswer;
   const ended = found.holdings.find((holding) => isMeant(holding) && holding.until > context.now);
-  const left = found.holdings.filter((holding) => holding !== ended);
   if (ended !== undefined) notify(table, name, "ended", ended);
-  store(table, name, expireAndGrant(table, name, { ...found, holdings: left }, context));
+  const others = found.holdings.filter((holding) => holding !== ended);
+  const left = withHoldings(found, others);
+  store(table, name, isFree(left) ? left : expireAndGrant(table, name, left, context));
   return { kind: ended === undefined ? "lost" : "released" } satisfies ReleaseAnswer;
 }
 
@@ -275,7 +292,7 @@ function expireAndGrant(table: Table, name: string, lease: Lease, context: Table
  * again.
  */
 function expireSome(table: Table, context: TableContext): void {
-  const start = leaseKey("");
+  const start = leasePrefix;
   const { key: seen = start, at = 0 } = table.getOften<SweepCursor>(seenKey) ?? {};
   const hasPauses = context.version > 1;
   if (hasPauses && seen === start && at > 0 && context.now < at + sweepPauseMs) return;
@@ -307,12 +324,17 @@ function grant(
 
 function notify(table: Table, name: string, kind: LeaseNews["kind"], holding: Holding): void {
   const { claim, holder, token, place } = holding;
-  table.notify(leaseTopic(name, claim), { kind, holder, token, place } satisfies LeaseNews);
+  table.notifyInBinary([name, claim], { kind, holder, token, place }, newsCodec);
 }
 
 function store(table: Table, name: string, lease: Lease): void {
   if (isFree(lease)) table.delete(leaseKey(name));
   else table.setLazily(leaseKey(name), lease);
+}
+
+/** Faster than a spread. The order of the fields is part of the stored row. */
+function withHoldings({ places, waiting, seen }: Lease, holdings: readonly Holding[]): Lease {
+  return { places, holdings, waiting, seen };
 }
 
 function isFree({ holdings, waiting }: Lease): boolean {
@@ -351,6 +373,13 @@ function stateOf(
   return { name, places, holders, waiting, ...(waiting > 0 && { inLine: firstInLine(table, name, clock) }) };
 }
 
+const latest = { name: "", key: leasePrefix };
+
+/** A command needs its key several times. We reuse the string, because the engine must flatten each new one before it can compare it. */
 function leaseKey(name: string): string {
-  return `lease ${name}`;
+  if (name !== latest.name) {
+    latest.name = name;
+    latest.key = leasePrefix + name;
+  }
+  return latest.key;
 }

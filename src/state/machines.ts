@@ -21,13 +21,17 @@ import {
 } from "../core/index.ts";
 import { noVersion } from "../core/rules.ts";
 import { notDone } from "../core/errors.ts";
+import { callCodec, flatCallAt } from "./calls.ts";
 import { EnvelopeCursor } from "./envelope.ts";
 import { accessMachine } from "./grants.ts";
+import { TableMachine } from "./table.ts";
 import type { Json } from "../core/json.ts";
 
 export interface NamedMachine extends KindOfState {
   readonly nameBytes: Uint8Array;
   readonly machine: AnyStateMachine;
+  /** A table that a user has neither extended nor patched. Only these get a `FlatCall`: a user's code expects plain data. */
+  readonly takesFlatCalls: boolean;
   /** A snapshot of the machine's initial state, for snapshots that do not contain the machine. */
   readonly initialSnapshot: readonly Uint8Array[];
   /** The same in the version of the first rules, if the group began with those. */
@@ -66,9 +70,16 @@ export class Machines implements RulesView {
         const nameBytes = encodeText(name);
         assert(nameBytes.length <= 255, "a machine's name takes at most 255 bytes");
         const machine = machines[name]!;
-        const isStandard = standardKinds.has(name);
-        const initialSnapshot = [...machine.snapshot()];
-        return { name, nameBytes, machine, initialSnapshot, isStandard, version: noVersion, isUsed: false };
+        return {
+          name,
+          nameBytes,
+          machine,
+          takesFlatCalls: isOwnTable(machine),
+          initialSnapshot: [...machine.snapshot()],
+          isStandard: standardKinds.has(name),
+          version: noVersion,
+          isUsed: false,
+        };
       });
     const kinds = new Map(this.all.map(({ name, machine }) => [name, rangeOf(machine)]));
     this.known = { number: rulesNumberMax, kinds };
@@ -215,4 +226,19 @@ function versionUnder({ number, kinds }: Rules, { name, machine }: NamedMachine)
   return version === undefined || version === noVersion
     ? noVersion
     : Math.max(version, rangeOf(machine).oldest);
+}
+
+/** Decodes the command `bytes[from … to)` for its machine. */
+export function commandAt(named: NamedMachine, bytes: Uint8Array, from: number, to: number): unknown {
+  if (named.takesFlatCalls) return flatCallAt(bytes, from, to);
+  const { commands } = named.machine;
+  return commands.decodeAt === undefined
+    ? commands.decode(bytes.subarray(from, to))
+    : commands.decodeAt(bytes, from, to);
+}
+
+function isOwnTable(machine: AnyStateMachine): boolean {
+  const isPatched =
+    machine.commands !== callCodec || Object.hasOwn(machine, "apply") || Object.hasOwn(machine, "isDeclined");
+  return Object.getPrototypeOf(machine) === TableMachine.prototype && !isPatched;
 }

@@ -51,7 +51,7 @@ import { EntryContext, loggedMs } from "./entry-context.ts";
 import { decodeQuestion, EnvelopeCursor, questionStart } from "./envelope.ts";
 import { accessMachine, grantParts } from "./grants.ts";
 import { emptyHash, hashRange, hashView } from "./hash.ts";
-import { Machines, type NamedMachine, rangeOf } from "./machines.ts";
+import { commandAt, Machines, type NamedMachine, rangeOf } from "./machines.ts";
 import { PieceReader } from "./pieces.ts";
 import { proposalsMachine } from "./proposals.ts";
 import { idIsTaken, RequestIds, requestLayout, type RequestRecord } from "./request-ids.ts";
@@ -502,12 +502,8 @@ export class ReplicatedState {
 
   #run(named: NamedMachine, bytes: Uint8Array, from: number, to: number, index: number): Uint8Array {
     const { machine } = named;
-    const { commands } = machine;
     try {
-      const command: unknown =
-        commands.decodeAt === undefined
-          ? commands.decode(bytes.subarray(from, to))
-          : commands.decodeAt(bytes, from, to);
+      const command = commandAt(named, bytes, from, to);
       const answer: unknown = machine.apply(command, this.#context);
       named.isUsed = true;
       if (machine.isDeclined?.(answer, command) === true) this.#declined.add(index);

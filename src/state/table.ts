@@ -17,7 +17,15 @@ import {
   type Steps,
 } from "../core/index.ts";
 import { noVersion } from "../core/rules.ts";
-import { callCodec, type CallMachine, functionNamed, type MachineCall, resultCodec } from "./calls.ts";
+import { binaryNews, withJsonNews } from "./binary-news.ts";
+import {
+  callCodec,
+  type CallMachine,
+  type FlatCall,
+  functionNamed,
+  type MachineCall,
+  resultCodec,
+} from "./calls.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { Fields } from "./fields.ts";
 import { type Json, jsonAt } from "../core/json.ts";
@@ -105,6 +113,9 @@ export class Table {
   /** Each row is in one of these two. Nothing may depend on which, because agents flush at different times (S51). */
   readonly #records: Records;
   readonly #memtable = new Memtable();
+  /** A key that `#records` lacks. A command that finds no row often adds it next, and we spare it the second search. */
+  #absentKey: string | undefined;
+  #newsCodec: Codec<object> | undefined;
 
   constructor(records: Records, verifierOf: VerifierOf) {
     this.#records = records;
@@ -125,7 +136,9 @@ export class Table {
     const fresh = this.#memtable.find(key);
     if (fresh !== undefined) return fresh.value as T;
     const found = this.#records.get(keyBytes(key));
-    return found === undefined ? undefined : parsed<T>(found.record);
+    if (found !== undefined) return parsed<T>(found.record);
+    this.#absentKey = key;
+    return undefined;
   }
 
   /**
@@ -144,16 +157,19 @@ export class Table {
 
   /** Like `get`, for a row of `setLazily` that many commands read: we keep the object for the next one. */
   getOften<T>(key: string): T | undefined {
+    const fresh = this.#memtable.find(key);
+    if (fresh !== undefined) return fresh.value as T;
     const records = this.#records;
-    const found = this.#memtable.find(key) === undefined ? records.get(keyBytes(key)) : undefined;
-    if (found !== undefined) {
-      this.#memtable.add({ key, value: parsed(found.record), version: found.version });
-      records.delete(keyBytes(key), records.changedAt);
-    }
-    return this.get(key);
+    const found = records.get(keyBytes(key));
+    if (found === undefined) return undefined;
+    const value = parsed<T & object>(found.record);
+    this.#memtable.add({ key, value, version: found.version });
+    records.delete(keyBytes(key), records.changedAt);
+    return value;
   }
 
   set(key: string, value: object): void {
+    this.#absentKey = undefined;
     this.#records.set(recordOf(key, value), this.index);
     this.#memtable.delete(key);
   }
@@ -167,7 +183,7 @@ export class Table {
     const fresh = this.#memtable.find(key);
     if (fresh === undefined) {
       if (this.#memtable.size >= memtableRowsMax) this.flush();
-      this.#records.delete(keyBytes(key), version);
+      if (key !== this.#absentKey) this.#records.delete(keyBytes(key), version);
       this.#memtable.add({ key, value, version });
     } else {
       fresh.value = value;
@@ -185,6 +201,7 @@ export class Table {
   flush(): Records {
     const records = this.#records;
     const { changedAt } = records;
+    this.#absentKey = undefined;
     for (const { key, value, version } of this.#memtable.takeAll())
       records.set(recordOf(key, value), version);
     records.changedAt = changedAt;
@@ -234,12 +251,22 @@ export class Table {
     return { rows, next: {} };
   }
 
-  /**
-   * Notifies the watchers of `topic` or of a prefix of it. This is a quarter of the time that a lease's command takes to apply. Binary
-   * news would save half of that, but each machine would need a codec, and each read a conversion to JSON.
-   */
+  /** Notifies the watchers of `topic` or of a prefix of it. */
   notify(topic: string, news: object): void {
     this.history.push("written", this.index, recordOf(topic, news));
+  }
+
+  /** Like `notify`, for frequent news: see `binaryNews`. */
+  notifyInBinary<News extends object>(names: readonly string[], news: News, codec: Codec<News>): void {
+    this.#newsCodec ??= codec;
+    assert(this.#newsCodec === codec, "a table has one codec for news");
+    this.history.push("written", this.index, binaryNews(names, news, codec));
+  }
+
+  /** The news of all topics with this prefix, as JSON. */
+  news(prefix: Uint8Array, from: number, changesMax: number): Changes {
+    const codec = this.#newsCodec;
+    return this.history.read(prefix, from, changesMax, codec && ((change) => withJsonNews(change, codec)));
   }
 
   /** The former name of `notify`. */
@@ -286,7 +313,7 @@ export class TableMachine implements CallMachine {
   }
 
   apply(
-    { name, argument }: MachineCall,
+    { name, argument }: MachineCall | FlatCall,
     {
       index,
       time,
@@ -347,7 +374,7 @@ export class TableMachine implements CallMachine {
 
   changes(filter: Uint8Array, from: number, changesMax: number): Changes {
     decodeText(filter);
-    return this.#table.history.read(filter, from, changesMax);
+    return this.#table.news(filter, from, changesMax);
   }
 
   snapshot(): Iterable<Uint8Array> {

@@ -1,7 +1,7 @@
 /** A table machine for tests, with a controllable clock. */
 import { hex } from "../../test/support/state-log.ts";
 import { encodeWith, runToEnd } from "../core/index.ts";
-import { callBytes, decodeResult } from "./calls.ts";
+import { callBytes, decodeResult, flatCallAt } from "./calls.ts";
 import type { Json } from "../core/json.ts";
 import { decodeMapChange, encodeMapFilter } from "./map-record.ts";
 import { Table, TableMachine, type TableMachineParts } from "./table.ts";
@@ -56,7 +56,8 @@ export class TestTable {
       time: this.timeMs,
       random: () => 0.5,
     };
-    const command = this.#machine.commands.decode(callBytes(name, argument));
+    const bytes = callBytes(name, argument);
+    const command = flatCallAt(bytes, 0, bytes.length);
     const answer = this.#machine.apply(command, context);
     return decodeResult(encodeWith(this.#machine.answers, answer)) as Answer;
   }

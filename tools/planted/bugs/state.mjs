@@ -246,7 +246,7 @@ export const stateBugs = [
     },
     {
       bug: "a row is both encoded and kept as an object",
-      text: "      this.#records.delete(keyBytes(key), version);\n",
+      text: "      if (key !== this.#absentKey) this.#records.delete(keyBytes(key), version);\n",
       becomes: "",
     },
   ].map((change) => ({
