@@ -3,6 +3,8 @@
  * Backpressure: we stop reading from a client that does not read its answers, or has too many commands in flight. Its reads are
  * deferred as requests, which are smaller than their answers. A decided command can't be rerun (its answer may be forgotten by
  * then), so we buffer its answer, and admit only as many commands as we can buffer answers for.
+ *
+ * A flush after every 16 answers would let the client start sooner. With 64 callers, that gains 5 % of the locks, but loses 6 % of the puts.
  */
 import type { Refusal } from "../../core/boundary.ts";
 import type { ProgressState } from "../../core/decision.ts";
