@@ -156,8 +156,8 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
     expireSome(table, context);
     if (table.size >= limits.leasesMax) return { kind: "crowded" } satisfies AcquireAnswer;
   }
-  let lease = found && expireAndGrant(table, name, found, context);
-  if (lease === undefined || isFree(lease)) lease = free(places);
+  let lease = expireAndGrant(table, name, found ?? free(places), context);
+  if (isFree(lease)) lease = free(places);
   if (lease.places !== places) {
     store(table, name, lease);
     return { kind: "otherPlaces", places: lease.places } satisfies AcquireAnswer;
@@ -261,10 +261,9 @@ function endHolding(
 ): Json {
   if (found === undefined) return { kind: "lost" } satisfies ReleaseAnswer;
   const ended = found.holdings.find((holding) => isMeant(holding) && holding.until > context.now);
+  const left = found.holdings.filter((holding) => holding !== ended);
   if (ended !== undefined) notify(table, name, "ended", ended);
-  const others = found.holdings.filter((holding) => holding !== ended);
-  const left = withHoldings(found, others);
-  store(table, name, isFree(left) ? left : expireAndGrant(table, name, left, context));
+  store(table, name, expireAndGrant(table, name, withHoldings(found, left), context));
   return { kind: ended === undefined ? "lost" : "released" } satisfies ReleaseAnswer;
 }
 
@@ -282,9 +281,9 @@ function expireAndGrant(table: Table, name: string, lease: Lease, context: Table
     if (next === undefined) break;
     left = withoutWaiter(table, name, left, next);
     // The new holder keeps its deadline as a waiter. If it is alive, it is notified and renews before then.
-    if (next.until > now) holdings.push(grant(table, name, { ...lease, holdings }, next, context));
+    if (next.until > now) holdings.push(grant(table, name, withHoldings(lease, holdings), next, context));
   }
-  return { ...left, holdings };
+  return withHoldings(left, holdings);
 }
 
 /**
@@ -344,7 +343,8 @@ function isFree({ holdings, waiting }: Lease): boolean {
 /** Never shortens a lease: the holder may know only the longer promise. */
 function extended(lease: Lease, own: Holding, until: number, { version, time }: TableContext): Lease {
   const longer = { ...own, until: Math.max(own.until, until), ...(version > 1 && { heard: time }) };
-  return { ...lease, holdings: lease.holdings.map((holding) => (holding === own ? longer : holding)) };
+  const holdings = lease.holdings.map((holding) => (holding === own ? longer : holding));
+  return withHoldings(lease, holdings);
 }
 
 function busyWith({ holdings }: Lease, { now, time }: TableClock): Busy {

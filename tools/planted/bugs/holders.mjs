@@ -113,9 +113,9 @@ export const holderBugs = [
     pitfall: 11,
     bug: "the next in line has the lease only for a moment",
     file: "src/state/leases.ts",
-    text: "holdings.push(grant(table, name, { ...lease, holdings }, next, context));",
+    text: "holdings.push(grant(table, name, withHoldings(lease, holdings), next, context));",
     becomes:
-      "holdings.push(grant(table, name, { ...lease, holdings }, { ...next, until: now + 1 }, context));",
+      "holdings.push(grant(table, name, withHoldings(lease, holdings), { ...next, until: now + 1 }, context));",
     test: "src/state/leases.test.ts",
     title: "S20: keeps the places of several waiters with one command, and removes expired ones",
   },
