@@ -46,7 +46,7 @@ export function turnOf(table: Table, name: string, claim: string): number | unde
 }
 
 export function firstWaiter(table: Table, name: string): Waiter | undefined {
-  return table.rows<Waiter>(waitersKey(name), 1)[0]?.value;
+  return table.first<Waiter>(waitersKey(name));
 }
 
 /** The names of the first in line. */

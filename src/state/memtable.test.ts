@@ -90,6 +90,19 @@ describe.each([
   });
 });
 
+it.each([
+  [1, "a022b0f2a6f066becd43dad59a39cbe3"],
+  [2, "046ad1d400445d4fc65cd6f622e9c83a"],
+])("S51: long queues of version %i have the bytes that earlier programs gave them", (version, digest) => {
+  // We draw from the names of the commands, so these make the queue grow.
+  const more = Array.from(
+    { length: 12 },
+    (_, at) => [`enqueue ${at}`, queueParts.commands["enqueue"]!] as const,
+  );
+  const commands = { ...queueParts.commands, ...Object.fromEntries(more) };
+  expect(compare({ ...queueParts, commands }, version, 1, 1, 1500)).toBe(digest);
+});
+
 it("S51: areas get the answers and bytes that earlier programs gave them, whatever is cached", () => {
   const prng = new Prng(1);
   const of = <T>(...choices: readonly T[]): T => choices[prng.between(0, choices.length - 1)]!;

@@ -40,6 +40,11 @@ export class Memtable {
     return true;
   }
 
+  firstWith(prefix: string): FreshRow | undefined {
+    const row = this.#rows[this.#positionOf(prefix)];
+    return row?.key.startsWith(prefix) === true ? row : undefined;
+  }
+
   /** Up to `count` rows from `key` on. */
   from(key: string, count: number): readonly FreshRow[] {
     const position = this.#positionOf(key);

@@ -84,8 +84,9 @@ describe("the records of a map", () => {
           expect(Array.from(records.from(from), (item) => item.key)).toEqual(
             [...model.keys()].filter((name) => name >= from).toSorted((one, other) => (one < other ? -1 : 1)),
           );
-          expect(records.hasPrefix(encodeText(from))).toBe(
-            [...model.keys()].some((name) => name.startsWith(from)),
+          const [lowest] = [...model.keys()].filter((name) => name.startsWith(from)).toSorted();
+          expect(records.firstWith(encodeText(from))).toEqual(
+            lowest === undefined ? undefined : model.get(lowest)?.record,
           );
           expect(records.sum.toBytes()).toEqual(sumOf(model).toBytes());
           for (const { view, held } of frozen) expect(copies(view)).toEqual(held);

@@ -191,10 +191,12 @@ export class Records {
     }
   }
 
-  /** Whether any key begins with these bytes. Cheaper than `from`. */
-  hasPrefix(prefix: Uint8Array): boolean {
+  /** The first record whose key begins with these bytes. Cheaper than `from`. */
+  firstWith(prefix: Uint8Array): Uint8Array | undefined {
     const slot = this.#order.firstFrom(prefix);
-    return slot !== undefined && this.#compare(slot, prefix, 0, prefix.length, prefix.length) === 0;
+    if (slot === undefined || this.#compare(slot, prefix, 0, prefix.length, prefix.length) !== 0)
+      return undefined;
+    return this.#recordAt(slot).record;
   }
 
   /** All records as they are now, in key order, to be read once. Takes time in proportion to the pages and slabs. */

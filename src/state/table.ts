@@ -30,7 +30,7 @@ import type { ChangeHistory } from "./change-history.ts";
 import { Fields } from "./fields.ts";
 import { type Json, jsonAt } from "../core/json.ts";
 import { type HashKey, fixedHashKey } from "./keyed-hash.ts";
-import { keyEnd } from "./map-record.ts";
+import { keyEnd, recordKey } from "./map-record.ts";
 import { Memtable } from "./memtable.ts";
 import { readRecords, Records } from "./records.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
@@ -208,6 +208,15 @@ export class Table {
     return records;
   }
 
+  /** The value of the first row with this key prefix. Cheaper than `rows`. To remember a prefix without rows gains queues 3 %. */
+  first<T>(prefix: string): T | undefined {
+    const fresh = this.#memtable.firstWith(prefix);
+    const record = this.#records.firstWith(keyBytes(prefix));
+    if (record === undefined || (fresh !== undefined && fresh.key < recordKey(record)))
+      return fresh?.value as T | undefined;
+    return parsed<T>(record);
+  }
+
   /** The first `count` rows with this key prefix, after the key `after` if it is given. */
   rows<T>(prefix: string, count: number, after: string = prefix): readonly Row<T>[] {
     const start = after === prefix ? prefix : `${after}\0`;
@@ -215,7 +224,7 @@ export class Table {
     for (const { key, value } of this.#memtable.from(start, count))
       if (key.startsWith(prefix)) rows.push({ key, value: value as T });
     const freshCount = rows.length;
-    if (!this.#records.hasPrefix(keyBytes(prefix))) return rows;
+    if (this.#records.firstWith(keyBytes(prefix)) === undefined) return rows;
     for (const { key, record } of this.#records.from(start)) {
       if (rows.length === freshCount + count || !key.startsWith(prefix)) break;
       rows.push({ key, value: parsed<T>(record) });
@@ -225,11 +234,11 @@ export class Table {
 
   /** Like `rows`, for rows of `setLazily` that every command reads. They must fit into the memtable. */
   rowsOften<T>(prefix: string, count: number): readonly Row<T>[] {
-    while (this.#records.hasPrefix(keyBytes(prefix))) {
-      const [first] = this.#records.from(prefix);
-      this.getOften(first!.key);
+    for (;;) {
+      const record = this.#records.firstWith(keyBytes(prefix));
+      if (record === undefined) return this.rows(prefix, count);
+      this.getOften(recordKey(record));
     }
-    return this.rows(prefix, count);
   }
 
   /** One page of the rows with this prefix, for a machine's `list`. `after`: where the previous page ended. `rows`: asks for a smaller page. */

@@ -17,6 +17,9 @@ import { sortableNumber, type Table, type TableClock, type TableContext } from "
 /** A waiting worker asks again this often, in case a notification was lost. */
 export const workerCheckMs = 10_000;
 
+/** A task behind more than so many won't change soon. We encode it at once, so that its rows don't push busy ones out of the memtable. */
+const lazyTasksMax = 128;
+
 /** `blocked`: waits for other tasks, or for an earlier one of the same key. */
 export type TaskState = "ready" | "delayed" | "blocked" | "claimed" | "dead";
 
@@ -250,7 +253,7 @@ export class TaskQueue {
     this.#table.delete(contentKey(task.id));
     this.#table.delete(valueKey(this.#name, task.id));
     if (task.state !== "dead") this.#unblockNext(task);
-    this.#updateDependents(task);
+    if (task.awaitedBy !== undefined) this.#updateDependents(task);
   }
 
   /** This task has ended: updates the tasks that wait for it, in all queues. */
@@ -340,9 +343,11 @@ export class TaskQueue {
   /** The next task whose claim or delay is over, or whose delay is left over from version 1. */
   #nextDue(): Task | undefined {
     const { now, time } = this.#context;
-    const due = firstOf(this.#table, this.#name, "due");
+    const { claimed, delayed } = this.#counts;
+    // Every command comes here, so we search only if there is something to find.
+    const due = claimed + delayed > 0 ? firstOf(this.#table, this.#name, "due") : undefined;
     if (due !== undefined && (due.dueAt <= now || (due.state === "delayed" && this.#isVersion2))) return due;
-    const later = firstOf(this.#table, this.#name, "later");
+    const later = delayed > 0 ? firstOf(this.#table, this.#name, "later") : undefined;
     return later?.readyAt !== undefined && later.readyAt <= time ? later : undefined;
   }
 
@@ -394,9 +399,11 @@ export class TaskQueue {
     }
     if (after === undefined) return;
     this.#counts[after.state] += 1;
-    this.#table.setLazily(taskKey(this.#name, after.id), after);
+    const isFarBehind = after.state !== "claimed" && this.#counts[after.state] > lazyTasksMax;
+    const set = isFarBehind ? "set" : "setLazily";
+    this.#table[set](taskKey(this.#name, after.id), after);
     if (this.#isOrdered(after))
-      this.#table.setLazily(orderedKey(this.#name, after), { id: after.id } satisfies Reference);
+      this.#table[set](orderedKey(this.#name, after), { id: after.id } satisfies Reference);
     if (after.state === "claimed" && after.worker)
       this.#table.setLazily(workerKey(this.#name, after.worker), { id: after.id } satisfies Reference);
   }
@@ -501,8 +508,8 @@ function firstOfKey(table: Table, name: string, key: string): Task | undefined {
 }
 
 function firstWith(table: Table, name: string, prefix: string): Task | undefined {
-  const [first] = table.rows<Reference>(prefix, 1);
-  return first === undefined ? undefined : taskOf(table, name, first.value.id);
+  const first = table.first<Reference>(prefix);
+  return first && taskOf(table, name, first.id);
 }
 
 /** Ids are unique in all queues. No queue's name is empty, so this can't collide with a queue's `valueKey`. */

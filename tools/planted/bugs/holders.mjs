@@ -104,7 +104,7 @@ export const holderBugs = [
     pitfall: 11,
     bug: "the last client in line gets the lease first",
     file: "src/state/lease-waiters.ts",
-    text: "return table.rows<Waiter>(waitersKey(name), 1)[0]?.value;",
+    text: "return table.first<Waiter>(waitersKey(name));",
     becomes: "return table.rows<Waiter>(waitersKey(name), 1000).at(-1)?.value;",
     test: "src/state/leases.test.ts",
     title: "S20: goes to waiting participants in order of arrival, and notifies each",

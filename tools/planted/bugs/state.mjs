@@ -245,6 +245,11 @@ export const stateBugs = [
       becomes: "records.set(recordOf(key, value), Math.max(version, this.index));",
     },
     {
+      bug: "a row that is not encoded yet counts as the first",
+      text: "fresh !== undefined && fresh.key < recordKey(record)",
+      becomes: "fresh !== undefined",
+    },
+    {
       bug: "a row is both encoded and kept as an object",
       text: "      if (key !== this.#absentKey) this.#records.delete(keyBytes(key), version);\n",
       becomes: "",
