@@ -2,15 +2,19 @@
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 
-let coreCount: number | undefined;
+/** A container's CPU limit can change while it runs. But to count the cores reads several files, so we don't do it each time. */
+const recountMs = 1000;
+let counted = { cores: 0, atMs: Number.NEGATIVE_INFINITY };
 
 /**
  * Whether one of our cores has nothing to run at this moment. False if we can't tell, as outside Linux. A CPU limit of cgroup v2 lowers
  * the number of cores. With v1, libuv 1.52 misses limits below one core, and does not look in `/sys/fs/cgroup/cpu`.
  */
 export function hasIdleCore(): boolean {
+  const nowMs = performance.now();
   try {
-    return showsIdleCore(readFileSync("/proc/loadavg", "utf8"), (coreCount ??= availableParallelism()));
+    if (nowMs - counted.atMs >= recountMs) counted = { cores: availableParallelism(), atMs: nowMs };
+    return showsIdleCore(readFileSync("/proc/loadavg", "utf8"), counted.cores);
   } catch {
     return false;
   }

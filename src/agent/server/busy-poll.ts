@@ -39,7 +39,7 @@ export class BusyPoll {
     this.#hasIdleCore = looksIdle;
   }
 
-  /** The same caller has sent another single command. */
+  /** The same caller has had its answer, and has sent another single command. */
   extend(): void {
     const now = this.#clock.monotonic();
     if (now >= this.#untilMicros) this.#streak = this.#pollsThrough = 0;

@@ -26,7 +26,7 @@ test("a client's commands wait for those of others to share a sync, unless it pr
   expect(proposals.map(({ isWholeBatch }) => isWholeBatch)).toEqual([false, true, false, false]);
 });
 
-test("the agent polls only for single commands of one client, and only in a group of one member", async () => {
+test("the agent polls only for one client that waits for each answer, and only in a group of one member", async () => {
   const { agents, groups } = await fakeCluster(1);
   const group = groups[0]!;
   const busyPoll = agents[0]!.server.busyPoll!;
@@ -34,18 +34,30 @@ test("the agent polls only for single commands of one client, and only in a grou
   for (const name of ["extend", "stop"] as const)
     vi.spyOn(busyPoll, name).mockImplementation(() => void calls.push(name));
   const [one, other] = [await connectRaw(agents[0]!), await connectRaw(agents[0]!)];
-  const propose = async (client: typeof one, ...commands: Uint8Array[]): Promise<string | undefined> => {
+  const send = async (
+    client: typeof one,
+    session: number,
+    sequences: number[],
+  ): Promise<string | undefined> => {
+    const commands = sequences.map((sequence) => command(session, sequence));
     client.send("propose", (writer) => writer.uint8(0).raw(concatBytes(commands)));
     await until(() => calls.length > 0, "the commands arrive");
     return calls.pop();
   };
-  await propose(one, command(5, 1));
-  expect(await propose(one, command(5, 2))).toBe("extend");
-  expect(await propose(one, command(5, 3), command(5, 4))).toBe("stop");
-  expect(await propose(other, command(6, 1))).toBe("stop");
-  expect(await propose(other, command(6, 2))).toBe("extend");
+  const propose: typeof send = async (client, session, sequences) => {
+    const call = await send(client, session, sequences);
+    for (const sequence of sequences) group.apply(session, sequence, answer);
+    return call;
+  };
+  await propose(one, 5, [1]);
+  expect(await propose(one, 5, [2])).toBe("extend");
+  expect(await propose(one, 5, [3, 4])).toBe("stop");
+  expect(await send(one, 5, [5])).toBe("extend");
+  expect(await send(one, 5, [6])).toBe("stop");
+  expect(await propose(other, 6, [1])).toBe("stop");
+  expect(await propose(other, 6, [2])).toBe("extend");
   group.change({ ...group.members, learners: [agentId("agent_2")] });
-  expect(await propose(other, command(6, 3))).toBe("stop");
+  expect(await propose(other, 6, [3])).toBe("stop");
 });
 
 describe("a client that breaks the rules is closed with one line, and nothing else changes:", () => {

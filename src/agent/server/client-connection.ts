@@ -238,7 +238,8 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
       const use = this.#use(hub);
       if (tracked) use.tracks = true;
       const isWholeBatch = this.#server.noteProposer(this);
-      if (isWholeBatch && commands.length === 1 && hub.hasOneMember) this.#server.busyPoll?.extend();
+      const isOneAtATime = isWholeBatch && commands.length === 1 && this.#commands.isEmpty;
+      if (isOneAtATime && hub.hasOneMember) this.#server.busyPoll?.extend();
       else this.#server.busyPoll?.stop();
       this.#commands.add(use, commands, { onlyAsLeader, tracked, isWholeBatch });
       this.#handIn();

@@ -35,6 +35,11 @@ export class CommandWindow {
     return this.#waiting.count > 0 || this.#underWay >= limits.clientRequestsMax;
   }
 
+  /** True if every command has had its answer. */
+  get isEmpty(): boolean {
+    return this.#waiting.count === 0 && this.#underWay === 0;
+  }
+
   get #room(): number {
     const size = Math.ceil(bytesUnderWayMax / this.#expectedBytes);
     return Math.min(size, limits.clientRequestsMax) - this.#underWay;

@@ -1,7 +1,15 @@
 /** Goal: the command's options reach the runtime. Method: its own parser, without starting an agent. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { CommandContext } from "../context.ts";
 import { agentCommand, type AgentOptions, runtimeOptionsOf } from "./agent.ts";
+
+test("QUORATE_NO_POLLING turns polling off", () => {
+  vi.stubEnv("QUORATE_NO_POLLING", "1");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const command = agentCommand({ act: (given: unknown) => given } as unknown as CommandContext);
+  command.parse(["--data", "a"], { from: "user" });
+  expect(runtimeOptionsOf(command.opts<AgentOptions>()).ownsProcess).toBe(false);
+});
 
 test.each([
   ["--data a", { ownsProcess: true }],

@@ -102,7 +102,12 @@ export function agentCommand(context: CommandContext): Command {
       "let clients without a token or certificate do everything here, if all admins' tokens are lost",
     )
     .option("--lease-reads", "as the leader, answer reads without asking the others; relies on the clocks")
-    .option("--no-polling", "never spend a whole core to answer one busy caller sooner")
+    .addOption(
+      // The variable also reaches the agents of `quorate up`.
+      new Option("--no-polling", "never spend a whole core to answer one busy caller sooner").env(
+        "QUORATE_NO_POLLING",
+      ),
+    )
     .addOption(
       new Option("--log-level <level>", "lowest level to log")
         .choices(["error", "warn", "info"])
