@@ -30,14 +30,14 @@ export class CommandWindow {
   /** The expected size of an answer. Starts at the maximum. */
   #expectedBytes: number = limits.entryBytesMax;
 
-  /** True if we should stop reading from the client. */
-  get isFull(): boolean {
-    return this.#waiting.count > 0 || this.#underWay >= limits.clientRequestsMax;
-  }
-
   /** True if every command has had its answer. */
   get isEmpty(): boolean {
     return this.#waiting.count === 0 && this.#underWay === 0;
+  }
+
+  /** True if we should stop reading from the client. */
+  get isFull(): boolean {
+    return this.#waiting.count > 0 || this.#underWay >= limits.clientRequestsMax;
   }
 
   get #room(): number {
