@@ -1,6 +1,8 @@
 /** Goal: we see an idle core only if there is one. Method: lines of `/proc/loadavg`. */
-import { expect, test } from "vitest";
-import { showsIdleCore } from "./idle-core.ts";
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { hasIdleCore, showsIdleCore } from "./idle-core.ts";
 
 test.each([
   ["3.66 4.04 3.81 1/212 20357\n", 2, true],
@@ -13,3 +15,24 @@ test.each([
 ])("%j with %i cores shows an idle one: %s", (loadavg, cores, isIdle) => {
   expect(showsIdleCore(loadavg, cores)).toBe(isIdle);
 });
+
+test.runIf(process.platform === "linux")(
+  "the cores are counted again after a second, because a CPU limit can change",
+  () => {
+    const count = vi.spyOn(os, "availableParallelism");
+    // Other tests of this process may have just counted.
+    const startMs = Math.ceil(performance.now()) + 1000;
+    using now = vi.spyOn(performance, "now");
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      count.mockRestore();
+      syncBuiltinESMExports();
+    });
+    const counts = [0, 999, 1000].map((ms) => {
+      now.mockReturnValue(startMs + ms);
+      hasIdleCore();
+      return count.mock.calls.length;
+    });
+    expect(counts).toEqual([1, 1, 2]);
+  },
+);
