@@ -20,8 +20,8 @@ test.runIf(process.platform === "linux")(
   "the cores are counted again after a second, because a CPU limit can change",
   () => {
     const count = vi.spyOn(os, "availableParallelism");
-    // Other tests of this process may have just counted.
-    const startMs = Math.ceil(performance.now()) + 1000;
+    // Long after any count by other tests of this process.
+    const startMs = Date.now();
     using now = vi.spyOn(performance, "now");
     syncBuiltinESMExports();
     onTestFinished(() => {
