@@ -158,6 +158,26 @@ describe("without keys", { timeout: 60_000 }, () => {
     expect([await grant("ann", null), await grant("bob", listed)]).toEqual(["done", "done"]);
   });
 
+  test("S52: callers that share a command get the leases that their role allows, and the history names each", async () => {
+    const { own, addresses } = await cluster(["a"]);
+    const token = await own.access.newToken("ci", "write", { prefixes: ["ci/"], ...call });
+    const { log } = await client({ agents: addresses, token });
+    await expect.poll(() => log.status().rules?.number).toBeGreaterThan(1);
+    const names = Array.from({ length: 30 }, (_, at) => `ci/${at}`);
+    const lock = async (name: string) =>
+      fate(log.state.leases.acquire(name).then(async (lease) => lease.release()));
+    const done = names.map(() => "done");
+    expect(await Promise.all(names.map(lock))).toEqual(done);
+    expect(await Promise.all(names.with(9, "deploy").map(lock))).toEqual(done.with(9, denied));
+    const shared = (await Array.fromAsync(own.history())).filter(
+      (logged) => logged.command === "acquire" && logged.names.length > 1,
+    );
+    expect(shared).toMatchObject([
+      { names: names.slice(1), applied: true },
+      { names: names.with(9, "deploy").slice(1), applied: false },
+    ]);
+  });
+
   test("a token from a call that is repeated with its request id works", async () => {
     const { own, addresses } = await cluster(["a"]);
     const make = async (): Promise<string> => own.access.newToken("ci", "read", { ...call, requestId: "ci" });

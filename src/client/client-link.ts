@@ -189,8 +189,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       writer.raw(command);
     }
     if (begun) writer.end();
-    if (taken >= batchPartMin && this.#isOpen) this.#connection.flush();
-    else this.#flushSoon();
+    this.#flushSoon();
     return taken;
   }
 
@@ -245,14 +244,17 @@ export class ClientLink implements ConnectionHandler, FrameSource {
 
   /** Sends the requests of this tick now if there are many, so that the agent answers them while we prepare more. */
   flushPart(): void {
-    if (this.#unflushedCount < batchPartMin || !this.#isOpen) return;
+    if (this.#unflushedCount >= batchPartMin) this.flush();
+  }
+
+  flush(): void {
     this.#unflushedCount = 0;
-    this.#connection.flush();
+    if (this.#isOpen) this.#connection.flush();
   }
 
   /** Sends what is queued, as far as the socket takes it: the last command of a client closes its session. */
   close(reason: string): void {
-    if (this.#isOpen) this.#connection.flush();
+    this.flush();
     this.#connection.close(reason);
   }
 

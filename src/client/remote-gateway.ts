@@ -103,6 +103,10 @@ export class RemoteGateway extends AskingGateway {
     });
   }
 
+  flush(): void {
+    this.#search.link?.flush();
+  }
+
   ask<Kind extends HubRequest>(
     kind: Kind,
     question: Questions[Kind],

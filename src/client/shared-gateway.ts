@@ -123,6 +123,10 @@ class GatewayView extends AskingGateway {
     this.#inner.propose(commands, options);
   }
 
+  flush(): void {
+    this.#inner.flush?.();
+  }
+
   forgetSession(session: number): void {
     this.#views.forget(this, session);
   }

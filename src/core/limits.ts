@@ -150,6 +150,8 @@ const declared = {
   leaseWaitersMax: 10_000,
   /** state: Places in line that one command renews. Clients send several commands for more. */
   leaseClaimsPerStayMax: 256,
+  /** state: Leases that one command acquires or releases. Clients send several commands for more. */
+  leasesPerCommandMax: 32,
   /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. Expired ones count until removed: each request for a new lease checks up to two. */
   leasesMax: 100_000,
   /** state: Gates and rules in one state, finished gates included; an unfinished one counts twice. More: `REJECTED`, until some are deleted (`gates.forget`). */

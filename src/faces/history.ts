@@ -31,11 +31,11 @@ export interface LoggedCommand {
   /** The state's name, such as `map`; empty for decided values. */
   readonly state: string;
   readonly command: string;
-  /** The keys, or the name of the lease, gate, queue, motion or grant. */
+  /** The keys, or the name of the lease, gate, queue, motion or grant. A busy client acquires or releases several leases in one command. */
   readonly names: readonly string[];
   /** The role that a grant sets. `none` is a revocation. */
   readonly role?: string;
-  /** False if it was denied, rejected, a duplicate, or turned down like a failed comparison. After a restart, an agent may remember only the denials. */
+  /** False if it was denied, rejected, a duplicate, or turned down like a failed comparison. After a restart, an agent may remember only the denials. A command for several leases never counts as turned down. */
   readonly applied: boolean;
 }
 
@@ -182,8 +182,14 @@ function commandIn(payload: Uint8Array): What | undefined {
     if (ofMap !== undefined && !(isCall && unlessMalformed(() => callCodec.decode(bytes))))
       return { proposer, state, command: ofMap.kind, names: [...new Set(keysOf(ofMap))] };
     const { name: command, argument } = callCodec.decode(bytes);
-    const { name, role } = (isRecord(argument) ? argument : {}) as Readonly<Record<string, unknown>>;
+    const { name, names, role } = (isRecord(argument) ? argument : {}) as Readonly<Record<string, unknown>>;
     const granted = state === accessMachine && typeof role === "string" && { role };
-    return { proposer, state, command, names: typeof name === "string" ? [name] : [], ...granted };
+    return { proposer, state, command, names: namesIn(command, name, names), ...granted };
   });
+}
+
+function namesIn(command: string, name: unknown, names: unknown): readonly string[] {
+  if (typeof name === "string") return [name];
+  const isForLeases = (command === "acquire" || command === "release") && Array.isArray(names);
+  return isForLeases ? names.filter((each) => typeof each === "string") : [];
 }

@@ -66,6 +66,8 @@ export interface CheckedCall extends CheckedWait {
   readonly isPoll?: boolean;
   /** Only the call ends at the timeout: the command is sent until it is applied. So ignore the error's `outcome`. */
   readonly outlivesTimeout?: true;
+  /** How many calls share the command. Default 1. */
+  readonly callCount?: number;
   /** Nobody waits for it: it does not keep the process alive, and neither times out nor aborts. */
   readonly isInBackground?: true;
 }

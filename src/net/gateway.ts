@@ -201,6 +201,8 @@ export interface Gateway {
    * is lost. The order is kept. Give the commands of one session in the order of their sequences.
    */
   propose(commands: readonly Uint8Array[], options?: ProposeOptions): void;
+  /** Sends the commands that were handed in now, not at the end of the tick. */
+  flush?(): void;
   /** Another handle has taken over this session, so our listeners need no more of its answers. */
   forgetSession?(session: number): void;
   /** `lost`: the question may not have arrived; ask again. */

@@ -29,6 +29,14 @@ export class Fields {
     return this.checkedName(field, this.value(field));
   }
 
+  /** A list of 1 to `countMax` names. */
+  names(field: string, countMax: number): readonly string[] {
+    const given = this.value(field);
+    if (!Array.isArray(given) || given.length === 0 || given.length > countMax)
+      throw new MalformedError(`${field} is not a list of 1 to ${countMax} names`);
+    return given.map((name: Json) => this.checkedName(field, name));
+  }
+
   /** Like `name`, for a value inside a field. */
   checkedName(field: string, text: Json | undefined): string {
     if (typeof text !== "string" || text === "" || text.includes("\0") || !isWellFormed(text))

@@ -6,7 +6,7 @@
  *
  * There are no timers: the next command for a lease finds out what has expired, and waiting clients send one in time.
  */
-import { ByteReader, type Codec, limits, MalformedError } from "../core/index.ts";
+import { ByteReader, type Codec, limits } from "../core/index.ts";
 import type { Fields } from "./fields.ts";
 import type { Json } from "../core/json.ts";
 import {
@@ -23,6 +23,7 @@ import {
   withoutWaiter,
   withWaiter,
 } from "./lease-waiters.ts";
+import { forEachLease, isForSeveral, leaseNames } from "./several-leases.ts";
 import { type Table, type TableClock, type TableContext, type TableMachineParts } from "./table.ts";
 
 /** A holder, as shown to users. */
@@ -88,6 +89,12 @@ const newsCodec: Codec<LeaseNews> = {
   },
 };
 
+interface Terms {
+  readonly ttlMs: number;
+  readonly waitMs: number;
+  readonly places: number;
+}
+
 interface SweepCursor {
   readonly key: string;
   /** When the last sweep of all leases ended. Absent under the first rules. */
@@ -112,7 +119,7 @@ export function certainUntil(askedAt: number, ttl: number): number {
 
 export const leaseParts: TableMachineParts = {
   version: 2,
-  // 2: pauses between sweeps for expired leases; the time of the last renewal is kept.
+  // 2: pauses between sweeps for expired leases; the time of the last renewal is kept; commands for several leases.
   since: [1, 2],
   commands: { acquire, stay, renew, release, evict },
   commandsSince: { stay: 2 },
@@ -122,6 +129,7 @@ export const leaseParts: TableMachineParts = {
     release: ["lost"],
     evict: ["lost"],
   },
+  namesOf: (_table, fields) => leaseNames(fields),
   queries: {
     fill: (table) => table.size / limits.leasesMax,
     get: (table, fields, clock) => {
@@ -146,11 +154,27 @@ export function leaseTopic(name: string, claim?: string): string {
 
 /** A repeat with the same claim renews the lease, or keeps the position in line. */
 function acquire(table: Table, fields: Fields, context: TableContext): Json {
-  const name = fields.name("name");
-  const claim = fields.name("claim");
-  const ttlMs = fields.integer("ttlMs", 1, limits.leaseMsMax);
-  const waitMs = fields.integer("waitMs", 0, limits.leaseMsMax);
-  const places = fields.integer("places", 1, limits.leasePlacesMax);
+  if (context.version === 1 || !isForSeveral(fields))
+    return acquireOne(table, fields.name("name"), fields.name("claim"), termsIn(fields), context);
+  const terms = termsIn(fields);
+  return forEachLease(fields, (name, claim) => acquireOne(table, name, claim, terms, context));
+}
+
+function termsIn(fields: Fields): Terms {
+  return {
+    ttlMs: fields.integer("ttlMs", 1, limits.leaseMsMax),
+    waitMs: fields.integer("waitMs", 0, limits.leaseMsMax),
+    places: fields.integer("places", 1, limits.leasePlacesMax),
+  };
+}
+
+function acquireOne(
+  table: Table,
+  name: string,
+  claim: string,
+  { ttlMs, waitMs, places }: Terms,
+  context: TableContext,
+): AcquireAnswer {
   const found = table.get<Lease>(leaseKey(name));
   if (found === undefined) {
     expireSome(table, context);
@@ -201,10 +225,7 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
 function stay(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const until = context.now + fields.integer("waitMs", 1, limits.leaseMsMax);
-  const given = fields.value("claims");
-  if (!Array.isArray(given) || given.length === 0 || given.length > limits.leaseClaimsPerStayMax)
-    throw new MalformedError(`claims is not a list of 1 to ${limits.leaseClaimsPerStayMax} names`);
-  const claims = given.map((claim: Json) => fields.checkedName("claims", claim));
+  const claims = fields.names("claims", limits.leaseClaimsPerStayMax);
   const gone = claims.filter((claim) => !renewWaiter(table, name, claim, until));
   const lease = table.get<Lease>(leaseKey(name));
   if (lease !== undefined) store(table, name, withoutExpired(table, name, lease, context, claims.length));
@@ -225,8 +246,12 @@ function renew(table: Table, fields: Fields, context: TableContext): Json {
 
 /** Ends a claim that holds the lease or waits for it. */
 function release(table: Table, fields: Fields, context: TableContext): Json {
-  const name = fields.name("name");
-  const claim = fields.name("claim");
+  if (context.version === 1 || !isForSeveral(fields))
+    return releaseOne(table, fields.name("name"), fields.name("claim"), context);
+  return forEachLease(fields, (name, claim) => releaseOne(table, name, claim, context));
+}
+
+function releaseOne(table: Table, name: string, claim: string, context: TableContext): ReleaseAnswer {
   const found = table.get<Lease>(leaseKey(name));
   const turn = found === undefined || found.waiting === 0 ? undefined : turnOf(table, name, claim);
   if (found === undefined || turn === undefined)
@@ -258,7 +283,7 @@ function endHolding(
   found: Lease | undefined,
   isMeant: (holding: Holding) => boolean,
   context: TableContext,
-): Json {
+): ReleaseAnswer {
   if (found === undefined) return { kind: "lost" } satisfies ReleaseAnswer;
   const ended = found.holdings.find((holding) => isMeant(holding) && holding.until > context.now);
   const left = found.holdings.filter((holding) => holding !== ended);

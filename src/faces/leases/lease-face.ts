@@ -27,8 +27,9 @@ import {
   type WatchOptions,
   type ReadCall,
 } from "../options.ts";
-import { type IndexedAnswer, mayHaveExpired, TableClient } from "../table-client.ts";
+import { type IndexedAnswer, mayHaveExpired, type TableClient } from "../table-client.ts";
 import { LeaseLine } from "./lease-line.ts";
+import { LeaseTable } from "./lease-table.ts";
 
 /**
  * Options of `acquire` and `tryAcquire`. There is no `requestId`: two calls with the same id would both hold the lease.
@@ -105,7 +106,7 @@ type InLine = Omit<BusyLease, "kind"> & {
 };
 
 export function leaseFace(client: GroupClient, machine: string): LeaseFace {
-  const table = new TableClient(client, machine, { of: "lease", mayBeStale });
+  const table = new LeaseTable(client, machine, { of: "lease", mayBeStale });
   const lines = client.siblings.linesOf(machine);
   return {
     acquire: (name, options) => {

@@ -13,7 +13,7 @@ import { emptyBytes, readUint53 } from "../../core/bytes.ts";
 import { encodeCommand } from "../../core/entry.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import { batchPartMin, type Gateway } from "../../net/gateway.ts";
+import type { Gateway } from "../../net/gateway.ts";
 import { RetriedCommands } from "./retried-commands.ts";
 import {
   abortedError,
@@ -37,9 +37,10 @@ import { Retransmitter } from "./retransmitter.ts";
 import { SessionPool } from "./session-pool.ts";
 import { SessionWindow } from "./session-window.ts";
 import { type AnswerRead, resultOf, timeoutError, tryDecode } from "./command-results.ts";
-import { type Burst, extendedDeadline } from "./backlog-timeout.ts";
+import { extendedDeadline } from "./backlog-timeout.ts";
 import { SendBudget, unsettledBytesMax } from "./send-budget.ts";
 import { CommandQueue } from "./command-queue.ts";
+import { Tick } from "./tick.ts";
 import type { Waiters } from "../waiters.ts";
 
 /**
@@ -73,6 +74,7 @@ export interface SessionOptions {
 export class SessionClient implements CommandOwner {
   /** Its handle holds a claim, so it keeps the session: a release that waits for a new one may never be sent. */
   isPinned = false;
+  readonly tick: Tick = new Tick();
   readonly #gateway: Gateway;
   readonly #encoder: CommandEncoder;
   readonly #clock: FaceClock;
@@ -91,11 +93,6 @@ export class SessionClient implements CommandOwner {
   #nonce = 0;
   /** See `#probe`. It falls with each batch, so that we ignore the answers to probes that were sent before it. */
   #probeSequence = Number.MAX_SAFE_INTEGER;
-  #flushIsDue = false;
-  #burst: Burst | undefined;
-  #partSize = batchPartMin;
-  /** How many commands of this tick were sent before the flush. */
-  #sentEarlyCount = 0;
   #heardMs = 0;
   /** How many calls of `hold` have not been released. */
   #holds = 0;
@@ -138,6 +135,7 @@ export class SessionClient implements CommandOwner {
     content: Content,
     call: CheckedCall = ordinaryCall,
   ): Promise<T> {
+    this.tick.runDeferred();
     try {
       return this.#accept(command, content, call).promise as Promise<T>;
     } catch (error) {
@@ -402,11 +400,11 @@ export class SessionClient implements CommandOwner {
 
   #enqueue(pending: PendingCommand, call: CheckedCall, nowMs: number): void {
     if (call.hasDefaultTimeout === true && call.timeoutMs === ordinaryCall.timeoutMs)
-      pending.burst = this.#burst ??= { endMs: nowMs };
+      pending.burst = this.tick.burstAt(nowMs);
     this.#queue.push(pending);
     this.#flushSoon();
-    const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
-    if (isPart && this.#session !== 0) this.#sentEarlyCount += this.#send();
+    const isPart = this.tick.add(call.callCount ?? 1) && this.#gateway.prefersParts === true;
+    if (isPart && this.#session !== 0 && this.#send() > 0) this.#gateway.flush?.();
   }
 
   #newWindow(): SessionWindow<PendingCommand> {
@@ -427,18 +425,13 @@ export class SessionClient implements CommandOwner {
   }
 
   #flushSoon(): void {
-    if (this.#flushIsDue || this.#closed !== undefined) return;
-    this.#flushIsDue = true;
+    if (this.tick.isOpen || this.#closed !== undefined) return;
+    this.tick.isOpen = true;
     this.#clock.soon(this.#flushNow);
   }
 
   #flush(): void {
-    this.#flushIsDue = false;
-    // The burst ends now, not with our last call: other handles may have used the rest of this tick.
-    if (this.#burst !== undefined) this.#burst.endMs = this.#clock.nowMs();
-    this.#burst = undefined;
-    this.#partSize = Math.max(batchPartMin, Math.ceil((this.#sentEarlyCount + this.#queue.count) / 4));
-    this.#sentEarlyCount = 0;
+    this.tick.end(this.#clock);
     if (this.#closed !== undefined || this.#queue.count === 0) return;
     if (this.#session === 0 && this.#nonce === 0) this.#takeOver();
     if (this.#session !== 0) this.#send();
