@@ -173,7 +173,7 @@ describe("without keys", { timeout: 60_000 }, () => {
       (logged) => logged.command === "acquire" && logged.names.length > 1,
     );
     expect(shared).toMatchObject([
-      { names: names.slice(1), applied: true },
+      { names: names.slice(16), applied: true },
       { names: names.with(9, "deploy").slice(1), applied: false },
     ]);
   });

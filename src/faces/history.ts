@@ -182,14 +182,15 @@ function commandIn(payload: Uint8Array): What | undefined {
     if (ofMap !== undefined && !(isCall && unlessMalformed(() => callCodec.decode(bytes))))
       return { proposer, state, command: ofMap.kind, names: [...new Set(keysOf(ofMap))] };
     const { name: command, argument } = callCodec.decode(bytes);
-    const { name, names, role } = (isRecord(argument) ? argument : {}) as Readonly<Record<string, unknown>>;
+    const fields = (isRecord(argument) ? argument : {}) as Readonly<Record<string, unknown>>;
+    const { role } = fields;
     const granted = state === accessMachine && typeof role === "string" && { role };
-    return { proposer, state, command, names: namesIn(command, name, names), ...granted };
+    return { proposer, state, command, names: namesIn(fields), ...granted };
   });
 }
 
-function namesIn(command: string, name: unknown, names: unknown): readonly string[] {
+function namesIn({ name, names, claims }: Readonly<Record<string, unknown>>): readonly string[] {
   if (typeof name === "string") return [name];
-  const isForLeases = (command === "acquire" || command === "release") && Array.isArray(names);
+  const isForLeases = Array.isArray(names) && Array.isArray(claims);
   return isForLeases ? names.filter((each) => typeof each === "string") : [];
 }

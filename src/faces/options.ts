@@ -66,10 +66,20 @@ export interface CheckedCall extends CheckedWait {
   readonly isPoll?: boolean;
   /** Only the call ends at the timeout: the command is sent until it is applied. So ignore the error's `outcome`. */
   readonly outlivesTimeout?: true;
-  /** How many calls share the command. Default 1. */
-  readonly callCount?: number;
+  /** The command stands for calls that were gathered before. */
+  readonly gathered?: GatheredCalls;
   /** Nobody waits for it: it does not keep the process alive, and neither times out nor aborts. */
   readonly isInBackground?: true;
+}
+
+/**
+ * Gets a command's end instead of its promise, so that these calls end in order with all others. With `outlivesTimeout`, it gets
+ * the timeout and later the answer. The session is busy then, so don't send a command from here.
+ */
+export interface GatheredCalls {
+  readonly count: number;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: unknown) => void;
 }
 
 export interface CheckedRead extends CheckedWait {

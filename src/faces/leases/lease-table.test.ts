@@ -1,8 +1,10 @@
 /** Goal: callers that share a command notice nothing of it. Method: real handles and state in simulated time. */
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import type { GroupStatus } from "../../net/gateway.ts";
 import { leaseParts, TableMachine } from "../../state/index.ts";
 import { SmallWorld } from "../test-world.ts";
+import type { Lease } from "./held-lease.ts";
 import { leaseFace, type LeaseOptions } from "./lease-face.ts";
 
 const names = Array.from({ length: 40 }, (_, at) => `lease ${at}`);
@@ -14,8 +16,8 @@ async function world(rules = 2, reportedRules = rules) {
     const status = { leader: "a", rules: { number: reportedRules } } as GroupStatus;
     vi.spyOn(participant.connection, "status").mockReturnValue(status);
     const leases = leaseFace(participant.client, "leases");
-    // Opens the session, so that the tests count only commands.
-    await small.during(100, leases.evict("none", 1));
+    // Opens the session, and makes the client a busy one.
+    await small.during(100, Promise.all(names.map(async (each) => leases.evict(each, 1))));
     const acquireAll = async (options: (at: number) => LeaseOptions = () => ({})) =>
       Promise.all(names.map(async (each, at) => leases.acquire(each, options(at))));
     return Object.assign(participant, { leases, acquireAll });
@@ -25,19 +27,68 @@ async function world(rules = 2, reportedRules = rules) {
   return { small, during: small.during.bind(small), ann, bob, entries: () => small.state.applied - before };
 }
 
+const anyTick = fc.record({
+  calls: fc.array(
+    fc.tuple(
+      fc.constantFrom("acquire", "acquire", "acquire", "release", "release", "release", "tryAcquire"),
+      fc.integer({ min: 1, max: 20 }),
+      fc.nat(names.length - 1),
+    ),
+    { maxLength: 4 },
+  ),
+  expiresSession: fc.boolean(),
+});
+
 describe("many callers of one tick", () => {
+  it("S52: see the same results in the same order as without shared commands", async () => {
+    await fc.assert(
+      fc.asyncProperty(fc.array(anyTick, { maxLength: 4 }), async (ticks) => {
+        const play = async (isBusy: boolean): Promise<string[][]> => {
+          const { small, ann } = await world();
+          ann.client.session.tick.hasCalls = () => isBusy;
+          // For each lease: grants of different ones come by different watches, in any order.
+          const seen = new Map(names.map((name) => [name, [] as string[]]));
+          const held = new Map<string, Lease>();
+          const note = (lease: Lease): void => void held.set(lease.name, lease);
+          const run = {
+            acquire: async (name: string) => note(await ann.leases.acquire(name)),
+            release: async (name: string) => held.get(name)?.release(),
+            tryAcquire: async (name: string) => (await ann.leases.tryAcquire(name)).kind,
+          };
+          let count = 0;
+          for (const { calls, expiresSession } of ticks) {
+            if (expiresSession) small.closeSessions();
+            for (const [kind, length, from] of calls)
+              for (const name of names.slice(from, from + length)) {
+                const number = count++;
+                run[kind](name).then(
+                  (result) => seen.get(name)!.push(`${number} ${kind} ${result}`),
+                  () => {},
+                );
+              }
+            await small.pass(100);
+          }
+          ann.client.close();
+          return [...seen.values()];
+        };
+        expect(await play(true)).toEqual(await play(false));
+      }),
+      { numRuns: 25 },
+    );
+  });
+
   it("S52: share commands, and each gets its own lease and token", async () => {
     const { during, ann, bob, entries } = await world();
     const held = await during(100, ann.acquireAll());
-    // The first alone, 32 together, and the last 7 alone.
-    expect(entries()).toBe(9);
+    // The first alone, 31 that complete the part, and the last 8.
+    expect(entries()).toBe(3);
     const states = await during(100, Promise.all(names.map(async (name) => bob.leases.get(name))));
     expect(states.map(({ name, holders }) => [name, holders[0]?.token])).toEqual(
       held.map(({ name, token }) => [name, token]),
     );
     const before = entries();
     await during(100, Promise.all(held.map(async (lease) => lease.release())));
-    expect(entries() - before).toBe(9);
+    expect(entries() - before).toBe(3);
     expect(await during(100, bob.leases.list())).toEqual([]);
   });
 
@@ -52,11 +103,58 @@ describe("many callers of one tick", () => {
     expect(held.at(-1)).toBe(names[5]);
   });
 
-  it("S52: keep their order with other commands", async () => {
+  it("S52: keep their order with other commands, also if the session has expired", async () => {
+    for (const count of [2, 20])
+      for (const isExpired of [false, true]) {
+        const { small, during, ann } = await world();
+        const held = await during(100, ann.acquireAll());
+        if (isExpired) small.closeSessions();
+        for (const lease of held.slice(0, count)) void lease.release();
+        expect(await during(500, ann.leases.tryAcquire(names[1]!))).toMatchObject({ kind: "held" });
+      }
+  });
+
+  it.each([2, 20])("end in the order of their calls: %i, and one with a signal", async (count) => {
     const { during, ann } = await world();
-    const held = await during(100, ann.acquireAll());
-    for (const lease of held.slice(0, 20)) void lease.release();
-    expect(await during(100, ann.leases.tryAcquire(names[10]!))).toMatchObject({ kind: "held" });
+    const order: number[] = [];
+    const all = names.slice(0, count + 1).map(async (name, at) => {
+      await ann.leases.acquire(name, at === count ? { signal: new AbortController().signal } : {});
+      order.push(at);
+    });
+    await during(100, Promise.all(all));
+    expect(order).toEqual([...all.keys()]);
+  });
+
+  it.each([2, 20])("count their timeouts from the call, however long the tick is: %i", async (count) => {
+    const { small, ann } = await world();
+    const acquired = names.slice(0, count).map(async (name) => ann.leases.acquire(name, { timeoutMs: 500 }));
+    const nowMs = ann.clock.nowMs();
+    vi.spyOn(ann.clock, "nowMs").mockReturnValue(nowMs + 400);
+    acquired.push(ann.leases.acquire("later", { timeoutMs: 500 }));
+    ann.clock.tick();
+    const leftMs = ann.client.waiters.toArray().map(({ deadlineMs }) => deadlineMs - nowMs);
+    expect(leftMs).toEqual([500, 500, 900]);
+    ann.client.close();
+    await small.during(100, Promise.allSettled(acquired));
+  });
+
+  it("release their leases if the group refuses the shared command after their timeout", async () => {
+    const { small, during, ann, bob } = await world(1, 2);
+    const held = await during(
+      100,
+      Promise.all(
+        names
+          .slice(0, 12)
+          .map(async (name) =>
+            ann.leases.acquire(name, { ttlMs: 60_000, signal: new AbortController().signal }),
+          ),
+      ),
+    );
+    ann.connection.cut();
+    await during(6000, Promise.all(held.map(async (lease) => lease.release())));
+    ann.connection.mend();
+    await small.pass(500);
+    expect(await during(100, bob.leases.list())).toEqual([]);
   });
 
   it("S20: get one lease in the order of their calls, among calls for others", async () => {
@@ -137,7 +235,7 @@ describe("many callers of one tick", () => {
 
   it.each([
     ["says so", 1, 0],
-    ["rejects the command", 2, 1],
+    ["rejects the command", 2, 2],
   ])("ask alone if a group under the first rules %s", async (_, reportedRules, rejected) => {
     const { during, ann, entries } = await world(1, reportedRules);
     const held = await during(100, ann.acquireAll());

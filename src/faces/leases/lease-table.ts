@@ -6,8 +6,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { Json } from "../../state/index.ts";
 import { fullAnswer, type ShortAnswer } from "../../state/several-leases.ts";
-import { rejection } from "../call.ts";
-import { type CheckedCall, countdown } from "../options.ts";
+import type { CheckedCall, GatheredCalls } from "../options.ts";
 import { type IndexedAnswer, TableClient } from "../table-client.ts";
 
 /** The argument of `acquire` or `release`. */
@@ -19,17 +18,18 @@ type Argument = {
   readonly waitMs?: number;
 };
 
-interface Request {
+interface Request extends GatheredCalls {
   readonly command: string;
   readonly argument: Argument;
   readonly call: CheckedCall;
-  readonly resolve: (result: IndexedAnswer<unknown> | Promise<IndexedAnswer<unknown>>) => void;
+  /** By the clock's `nowMs`. 0 with the default timeout, which counts from the end of the tick anyway. */
+  readonly deadlineMs: number;
 }
 
-/** Fewer callers each get their own entry, which is easier to read in the log. */
-const sharersMin = 8;
-/** A shared command has the timeout of its first call. The others' may differ by this much. */
-const timeoutsDifferMsMax = 1;
+/** We share only in ticks with so many calls. Fewer gain little (20 callers 7 %), and an entry for each is easier to read in the log. */
+const callsMin = 16;
+/** A shared command has the latest deadline of its calls. They may differ from the first one's by this much. */
+const deadlinesDifferMsMax = 5;
 
 export class LeaseTable<Row extends object> extends TableClient<Row> {
   /** By lease name, in the order of the calls. They are alike, and no other command came between them. */
@@ -39,53 +39,74 @@ export class LeaseTable<Row extends object> extends TableClient<Row> {
 
   override command<T>(command: string, given: Json, call: CheckedCall): Promise<IndexedAnswer<T>> {
     const argument = given as Argument;
-    // The first call of a tick goes alone, so that a single caller pays nothing for this.
-    if (!this.client.session.tick.isOpen || this.#sharing === "off" || !mayShare(command, argument, call))
+    const { session, clock } = this.client;
+    const isBusy = session.tick.isOpen && session.tick.hasCalls(callsMin);
+    if (!isBusy || this.#sharing === "off" || !mayShare(command, argument, call))
       return super.command(command, given, call);
-    const answered = new Promise<IndexedAnswer<unknown>>((resolve) =>
-      this.#gather({ command, argument, call, resolve }),
+    const deadlineMs = call.hasDefaultTimeout === true ? 0 : clock.nowMs() + call.timeoutMs;
+    const answered = new Promise<unknown>((resolve, reject) =>
+      this.#gather({ command, argument, call, deadlineMs, count: 1, resolve, reject }),
     );
     return answered as Promise<IndexedAnswer<T>>;
   }
 
   #gather(request: Request): void {
     const { name } = request.argument;
+    const { tick } = this.client.session;
     if (this.#gathered === undefined || this.#gathered.has(name) || !areAlike(this.#first!, request)) {
-      this.client.session.tick.defer(() => this.#send());
+      tick.defer(() => this.#sendGathered());
       this.#gathered = new Map();
       this.#first = request;
     }
-    if (this.#gathered.set(name, request).size === limits.leasesPerCommandMax) this.#send();
+    const { size } = this.#gathered.set(name, request);
+    // Don't hold up a part: the agent would be idle until we have prepared all calls.
+    if (size >= Math.min(limits.leasesPerCommandMax, tick.missingForPart)) this.#sendGathered();
   }
 
-  #send(): void {
+  #sendGathered(): void {
     const requests = [...(this.#gathered?.values() ?? [])];
     this.#gathered = this.#first = undefined;
-    if (requests.length < sharersMin || !this.#groupCanShare()) return this.#sendEach(requests);
-    const { command, argument, call } = requests[0]!;
-    const { name: _name, claim: _claim, ...terms } = argument;
-    const names = requests.map((request) => request.argument.name);
-    const claims = requests.map((request) => request.argument.claim);
-    const shared = { ...call, callCount: requests.length };
-    const left = countdown(this.client.clock, call);
-    super.command<readonly ShortAnswer[]>(command, { names, claims, ...terms }, shared).then(
-      ({ answer, index }) =>
-        requests.forEach(({ resolve }, at) => resolve({ answer: fullAnswer(answer[at]!), index })),
-      (error: unknown) => this.#failed(requests, error, left()),
+    if (requests.length < 2 || !this.#groupCanShare()) return this.#sendEach(requests);
+    const latest = requests.reduce((one, other) => (other.deadlineMs > one.deadlineMs ? other : one));
+    const { name: _name, claim: _claim, ...terms } = latest.argument;
+    const names = requests.map(({ argument }) => argument.name);
+    const claims = requests.map(({ argument }) => argument.claim);
+    this.#send(
+      latest,
+      { names, claims, ...terms },
+      {
+        count: requests.length,
+        resolve: (result) => {
+          const { answer, index } = result as IndexedAnswer<readonly ShortAnswer[] | undefined>;
+          // Don't throw into the session if a faulty agent sends no list.
+          requests.forEach(({ resolve }, at) =>
+            resolve({ answer: fullAnswer(answer?.[at] ?? { kind: "malformed" }), index }),
+          );
+        },
+        reject: (error) => this.#failed(requests, error),
+      },
     );
   }
 
-  /** A role may allow only some of the names. Then each caller asks again, behind our later commands. So we risk that only once. */
-  #failed(requests: readonly Request[], error: unknown, call: CheckedCall): void {
+  /**
+   * A role may allow only some of the names, and a cluster that has replaced ours may follow the first rules. Then each caller asks
+   * again, behind our later commands. That changes the order of the calls, so we share no more.
+   */
+  #failed(requests: readonly Request[], error: unknown): void {
     if (error instanceof QuorateError && (error.code === "DENIED" || error.code === "REJECTED")) {
       this.#sharing = "off";
-      this.#sendEach(requests.map((request) => ({ ...request, call })));
-    } else for (const { resolve } of requests) resolve(rejection(error));
+      this.client.clock.soon(() => this.#sendEach(requests));
+    } else for (const { reject } of requests) reject(error);
   }
 
   #sendEach(requests: readonly Request[]): void {
-    for (const { command, argument, call, resolve } of requests)
-      resolve(super.command(command, argument, call));
+    for (const request of requests) this.#send(request, request.argument, request);
+  }
+
+  #send({ command, call, deadlineMs }: Request, argument: Json, gathered: GatheredCalls): void {
+    const timeoutMs = deadlineMs === 0 ? call.timeoutMs : Math.max(1, deadlineMs - this.client.clock.nowMs());
+    // This promise rejects only if the session does not take the command.
+    super.command(command, argument, { ...call, timeoutMs, gathered }).catch(gathered.reject);
   }
 
   /** We remember a yes, because the status of a local agent is expensive. */
@@ -112,6 +133,6 @@ function areAlike(one: Request, other: Request): boolean {
     one.argument.places === other.argument.places &&
     one.argument.waitMs === other.argument.waitMs &&
     one.call.outlivesTimeout === other.call.outlivesTimeout &&
-    Math.abs(one.call.timeoutMs - other.call.timeoutMs) <= timeoutsDifferMsMax
+    Math.abs(one.deadlineMs - other.deadlineMs) <= deadlinesDifferMsMax
   );
 }

@@ -87,8 +87,8 @@ export class PendingCommand extends Waiter {
   isCharged = false;
   #isFiller = false;
   readonly #owner: CommandOwner;
-  readonly #resolve: Resolve = newResolve!;
-  readonly #reject: Reject = newReject!;
+  #resolve: Resolve = newResolve!;
+  #reject: Reject = newReject!;
 
   constructor(
     owner: CommandOwner,
@@ -108,7 +108,8 @@ export class PendingCommand extends Waiter {
     this.signal = signal;
   }
 
-  copyFlags({ overtakes, isPoll, outlivesTimeout }: CheckedCall): void {
+  copyFlags({ overtakes, isPoll, outlivesTimeout, gathered }: CheckedCall): void {
+    if (gathered !== undefined) [this.#resolve, this.#reject] = [gathered.resolve, gathered.reject];
     this.overtakes = overtakes === true;
     this.isPoll = isPoll === true;
     this.outlivesTimeout = outlivesTimeout === true;

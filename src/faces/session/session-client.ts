@@ -403,7 +403,7 @@ export class SessionClient implements CommandOwner {
       pending.burst = this.tick.burstAt(nowMs);
     this.#queue.push(pending);
     this.#flushSoon();
-    const isPart = this.tick.add(call.callCount ?? 1) && this.#gateway.prefersParts === true;
+    const isPart = this.tick.add(call.gathered?.count ?? 1) && this.#gateway.prefersParts === true;
     if (isPart && this.#session !== 0 && this.#send() > 0) this.#gateway.flush?.();
   }
 

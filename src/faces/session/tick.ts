@@ -8,9 +8,10 @@ export class Tick {
   /** A flush is scheduled, and will call `end`. */
   isOpen = false;
   #burst: Burst | undefined;
-  /** A quarter of the calls of the last tick: see `Gateway.prefersParts`. */
+  /** A quarter of the calls of the last tick, but not too few: see `Gateway.prefersParts`. */
   #partSize = batchPartMin;
   #callCount = 0;
+  #lastCallCount = 0;
   #partStart = 0;
   #deferred: (() => void) | undefined;
 
@@ -18,10 +19,20 @@ export class Tick {
     return (this.#burst ??= { endMs: nowMs });
   }
 
+  /** Whether this tick, or the last one with calls, has at least so many. */
+  hasCalls(count: number): boolean {
+    return this.#callCount >= count || this.#lastCallCount >= count;
+  }
+
+  /** How many more calls complete the next part. */
+  get missingForPart(): number {
+    return this.#partStart + this.#partSize - this.#callCount;
+  }
+
   /** Counts calls. True: they complete a part. */
   add(callCount: number): boolean {
     this.#callCount += callCount;
-    if (this.#callCount - this.#partStart < this.#partSize) return false;
+    if (this.missingForPart > 0) return false;
     this.#partStart = this.#callCount;
     return true;
   }
@@ -46,6 +57,7 @@ export class Tick {
     if (this.#burst !== undefined) this.#burst.endMs = clock.nowMs();
     this.#burst = undefined;
     this.#partSize = Math.max(batchPartMin, Math.ceil(this.#callCount / 4));
+    if (this.#callCount > 0) this.#lastCallCount = this.#callCount;
     this.#callCount = this.#partStart = 0;
   }
 }

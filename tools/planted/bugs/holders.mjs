@@ -166,7 +166,7 @@ export const holderBugs = [
     text: "    this.tick.runDeferred();\n",
     becomes: "",
     test: "src/faces/leases/lease-table.test.ts",
-    title: "S52: keep their order with other commands",
+    title: "S52: keep their order with other commands, also if the session has expired",
   },
   {
     pitfall: 17,
