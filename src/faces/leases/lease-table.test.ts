@@ -62,7 +62,7 @@ describe("many callers of one tick", () => {
               for (const name of names.slice(from, from + length)) {
                 const number = count++;
                 run[kind](name).then(
-                  (result) => seen.get(name)!.push(`${number} ${kind} ${result}`),
+                  (result) => seen.get(name)!.push(`${number} ${kind} ${String(result)}`),
                   () => {},
                 );
               }
