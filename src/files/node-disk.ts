@@ -3,7 +3,7 @@
  * in the thread pool makes them durable, so the event loop never waits for the disk. In measurements this was the fastest way
  * that does not block heartbeats. Deleted files lose their name at once, and their space is freed in the thread pool.
  *
- * A single thread for syncs, a higher priority for the pool, zeroing in smaller pieces, and `io_uring` are no faster. `O_DIRECT` with
+ * A single thread for syncs, zeroing in smaller pieces, and `io_uring` are no faster. `O_DIRECT` with
  * `O_DSYNC` gains 4 to 6 %, and a follower that syncs in its event loop 8 %, but both stop the agent while its disk hangs.
  * Freeing a segment on the event loop would stop it for 12 to 52 ms.
  */
