@@ -8,7 +8,7 @@ interface Answer {
   readonly place?: number;
 }
 
-/** The answer for one of the leases. The usual ones are numbers, which gains 5 % of the locks: 0 is `released`, any other the token of place 0. */
+/** The answer for one of the leases. The usual ones are numbers, which gained 9 % of the locks in one run: 0 is `released`, any other the token of place 0. */
 export type ShortAnswer<Full extends Answer = Answer> = number | Full;
 
 /** `name` wins, here and in the check of roles. Otherwise a client could show one name and use another. */
