@@ -56,6 +56,8 @@ export class Repair {
   #cancel: Cancel | undefined;
   #timer: NodeJS.Timeout | undefined;
   #complaint = "";
+  /** The leader's status when it began to report another key for our name. */
+  #firstTaken: GroupStatus | undefined;
   #leaderSeenAtMs = performance.now();
   #closed = false;
 
@@ -165,8 +167,11 @@ export class Repair {
         if (report === undefined) again();
         // We keep asking: the group may have replaced that member while we were away, and `Inquiry` finds that out.
         else if (this.#refuses(report)) again(unknownLeader(report.agent));
-        else if (this.#isNameTaken(status, report)) this.#giveUp();
-        else then(status);
+        else if (!this.#isNameTaken(status, report)) {
+          this.#firstTaken = undefined;
+          then(status);
+        } else if (this.#hasAppliedMembers(status)) this.#giveUp();
+        else again();
       });
     });
   }
@@ -183,6 +188,12 @@ export class Repair {
     if (!takesPart({ ...status, self }) && report.added?.includes(self) !== true) return false;
     const expected = keyKnownAs(report, self);
     return expected !== undefined && expected !== publicKeyText(publicKey);
+  }
+
+  /** Until the leader applies the entry that adds us, it may report the key of an earlier folder. So we ask until it has applied that far. */
+  #hasAppliedMembers(status: GroupStatus): boolean {
+    if (this.#firstTaken?.term !== status.term) this.#firstTaken = status;
+    return status.applied >= this.#firstTaken.last;
   }
 
   /** We don't wait, because we would take the name as soon as it is free, even during the other agent's own repair. */

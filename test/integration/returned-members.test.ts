@@ -5,11 +5,12 @@
  */
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AgentRuntime } from "../../src/agent/agent.ts";
 import { newClusterId } from "../../src/files/cluster-id.ts";
 import { createDataFolder } from "../../src/files/data-folder.ts";
 import { connect, map } from "../../src/index.ts";
+import { TcpNetwork } from "../../src/net/tcp-network.ts";
 import { mapMachine } from "../../src/state/index.ts";
 import { rot } from "../support/rot.ts";
 import { freePort, Notes, temporaryFolder, until } from "../support/runtime.ts";
@@ -105,6 +106,25 @@ class Cluster {
       { [id]: "voter" },
       { addresses: { [id]: this.addressOf(id) }, timeoutMs: 20_000 },
     );
+  }
+
+  /** Once the leader has appended the entry that adds this learner, drops its messages until it has given two reports. */
+  delayAddition(leader: Id, learner: Id): void {
+    const agent = this.agent(leader);
+    const [report, send] = [agent.report.bind(agent), TcpNetwork.prototype.send];
+    let reports = 0;
+    const isHeld = (): boolean =>
+      reports < 2 && agent.hub("main")?.status()?.learners.includes(learner) === true;
+    const spies = [
+      vi.spyOn(agent, "report").mockImplementation((hub) => {
+        if (hub === undefined && isHeld()) reports++;
+        return report(hub);
+      }),
+      vi.spyOn(TcpNetwork.prototype, "send").mockImplementation(function (this: TcpNetwork, ...message) {
+        if (this.options.self !== leader || !isHeld()) send.apply(this, message);
+      }),
+    ];
+    onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
   }
 
   isLinked(one: Id, other: Id): boolean {
@@ -204,6 +224,8 @@ describe("the repair of a damaged journal", { timeout: 60_000 }, () => {
     await cluster.agent("agent_2").close();
     cluster.makeFolder("agent_2");
     writeFileSync(join(cluster.folderOf("agent_2"), "repairs.json"), JSON.stringify({ main: "voter" }));
+    // Until the new entry is committed, the leader reports the other folder's key.
+    cluster.delayAddition("agent_3", "agent_2");
     await cluster.run("agent_2", true);
     expect(await cluster.firstOf(repaired, replaced)).toBe(repaired);
   });
