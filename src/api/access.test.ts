@@ -161,20 +161,23 @@ describe("without keys", { timeout: 60_000 }, () => {
   test("S52: callers that share a command get the leases that their role allows, and the history names each", async () => {
     const { own, addresses } = await cluster(["a"]);
     const token = await own.access.newToken("ci", "write", { prefixes: ["ci/"], ...call });
-    const { log } = await client({ agents: addresses, token });
-    await expect.poll(() => log.status().rules?.number).toBeGreaterThan(1);
+    // With a new client each time, because the size of its last tick decides which calls share.
+    const lockAll = async (names: readonly string[]): Promise<string[]> => {
+      const { log } = await client({ agents: addresses, token });
+      await expect.poll(() => log.status().rules?.number).toBeGreaterThan(1);
+      const lock = async (name: string) => (await log.state.leases.acquire(name)).release();
+      return Promise.all(names.map(async (name) => fate(lock(name))));
+    };
     const names = Array.from({ length: 30 }, (_, at) => `ci/${at}`);
-    const lock = async (name: string) =>
-      fate(log.state.leases.acquire(name).then(async (lease) => lease.release()));
     const done = names.map(() => "done");
-    expect(await Promise.all(names.map(lock))).toEqual(done);
-    expect(await Promise.all(names.with(9, "deploy").map(lock))).toEqual(done.with(9, denied));
+    expect(await lockAll(names)).toEqual(done);
+    expect(await lockAll(names.with(20, "deploy"))).toEqual(done.with(20, denied));
     const shared = (await Array.fromAsync(own.history())).filter(
       (logged) => logged.command === "acquire" && logged.names.length > 1,
     );
     expect(shared).toMatchObject([
       { names: names.slice(16), applied: true },
-      { names: names.with(9, "deploy").slice(1), applied: false },
+      { names: names.with(20, "deploy").slice(16), applied: false },
     ]);
   });
 
