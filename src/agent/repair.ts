@@ -77,14 +77,16 @@ export class Repair {
   start(): void {
     const { out, file, group } = this.#options;
     if (out !== undefined)
-      this.#notePart("removed", () =>
-        this.#become("removed", ({ term, last }) => {
-          out({ term: term as Term, index: last as LogIndex });
-          this.#comeBack();
-        }),
-      );
+      this.#become("removed", ({ term, last }) => {
+        out({ term: term as Term, index: last as LogIndex });
+        this.#comeBack();
+      });
     // The file lacks our former part if we were already added again, or if this repair began under the first release.
-    else if (file.partIn(group) === undefined) this.#notePart("voter", () => this.#comeBack());
+    else if (file.partIn(group) === undefined)
+      this.#findLeader((status) => {
+        this.#notePart(status, "voter");
+        this.#comeBack();
+      });
     else this.#comeBack();
   }
 
@@ -97,15 +99,12 @@ export class Repair {
     this.#pool.close();
   }
 
-  /** Asks the leader for our part, because our own log is unreadable and that of a follower may be old. */
-  #notePart(ifUnknown: Part, then: () => void): void {
+  /** Takes our part from the leader's status, because our own log is unreadable and that of a follower may be old. */
+  #notePart({ members, next = members, learners }: GroupStatus, ifUnknown: Part): void {
     const { self, group, file } = this.#options;
-    this.#findLeader(({ members, next = members, learners }) => {
-      const part = next.includes(self) ? "voter" : learners.includes(self) ? "learner" : undefined;
-      // An interrupted repair may have removed us already.
-      file.note(group, part ?? file.partIn(group) ?? ifUnknown);
-      then();
-    });
+    const part = next.includes(self) ? "voter" : learners.includes(self) ? "learner" : undefined;
+    // This repair, or an interrupted one, may have removed us already.
+    file.note(group, part ?? file.partIn(group) ?? ifUnknown);
   }
 
   #comeBack(): void {
@@ -132,7 +131,9 @@ export class Repair {
       ...(kind === "removed" ? {} : { addresses: new Map([[self, address() as Address]]) }),
     };
     const order = new MemberOrder(this.#gateway, change);
-    const attempt = (): void => {
+    const attempt = (status: GroupStatus): void => {
+      // Each time, because an operator may take back a plan that leaves us out.
+      if (kind === "removed") this.#notePart(status, "removed");
       this.#cancel = order.attempt((step) => {
         if (this.#closed) return;
         if (step.kind !== "decided") return this.#retryLater(whyNot(step), () => this.#findLeader(attempt));

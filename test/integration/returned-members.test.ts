@@ -7,8 +7,11 @@ import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AgentRuntime } from "../../src/agent/agent.ts";
+import { GroupOrders } from "../../src/agent/group-orders.ts";
+import { agentId } from "../../src/core/ids.ts";
 import { newClusterId } from "../../src/files/cluster-id.ts";
 import { createDataFolder } from "../../src/files/data-folder.ts";
+import type { Part } from "../../src/files/repairs-file.ts";
 import { connect, map } from "../../src/index.ts";
 import { TcpNetwork } from "../../src/net/tcp-network.ts";
 import { mapMachine } from "../../src/state/index.ts";
@@ -108,10 +111,21 @@ class Cluster {
     );
   }
 
+  /** Starts a change of members, and does not follow it. */
+  async plan(leader: Id, parts: Partial<Record<Id, Part>>): Promise<void> {
+    const steps = Object.entries(parts).map(([id, kind]) => ({ id: agentId(id), kind }));
+    const gateway = this.agent(leader).gateway("main");
+    const order = async () =>
+      new Promise((done) => void gateway.order({ kind: "members", change: { steps } }, done));
+    await expect.poll(order).toEqual({ kind: "accepted" });
+  }
+
   /** Once the leader has appended the entry that adds this learner, drops its messages until it has given two reports. */
   delayAddition(leader: Id, learner: Id): void {
     const agent = this.agent(leader);
-    const [report, send] = [agent.report.bind(agent), TcpNetwork.prototype.send];
+    const report = agent.report.bind(agent);
+    // oxlint-disable-next-line typescript/unbound-method -- we call it on each network
+    const { send } = TcpNetwork.prototype;
     let reports = 0;
     const isHeld = (): boolean =>
       reports < 2 && agent.hub("main")?.status()?.learners.includes(learner) === true;
@@ -228,6 +242,24 @@ describe("the repair of a damaged journal", { timeout: 60_000 }, () => {
     cluster.delayAddition("agent_3", "agent_2");
     await cluster.run("agent_2", true);
     expect(await cluster.firstOf(repaired, replaced)).toBe(repaired);
+  });
+
+  test("gives a voter its vote back, although a plan to replace it was waiting when the repair began", async () => {
+    const cluster = await new Cluster().start();
+    const group = await cluster.client();
+    await group.transferLeadership("agent_1");
+    await group.changeMembers({ agent_4: "learner" });
+    await cluster.agent("agent_4").close();
+    await cluster.damage("agent_2");
+    // agent_4 is away, so this plan waits.
+    await cluster.plan("agent_1", { agent_2: "removed", agent_4: "voter" });
+    const orders = vi.spyOn(GroupOrders.prototype, "give");
+    onTestFinished(() => orders.mockRestore());
+    await cluster.run("agent_2");
+    await until(() => orders.mock.calls.length > 0, "it has asked to be removed");
+    await cluster.plan("agent_1", { agent_2: "voter", agent_4: "learner" });
+    const [votes, staysOut] = [`${repaired} votes again`, `${repaired} was no member`];
+    expect(await cluster.firstOf(votes, staysOut)).toBe(votes);
   });
 
   test("R106: an agent keeps its journal if the leader is of a second history", async () => {
