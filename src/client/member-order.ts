@@ -67,8 +67,10 @@ export class MemberOrder {
       this.#awaitsAnswer = false;
       if (result.kind === "accepted") {
         this.isAccepted = true;
-        if (this.#completeStatus !== undefined) done({ kind: "decided", seen: this.#completeStatus });
-        else this.#check(done);
+        if (this.#completeStatus === undefined) this.#check(done);
+        else if (this.#plan?.isCommitted === true) done({ kind: "decided", seen: this.#completeStatus });
+        // Our agent may have an entry that a new leader lacks. That leader has then accepted a new change.
+        else done({ kind: "again", refusal: undefined });
         return;
       }
       this.#completeStatus = undefined;
@@ -93,7 +95,8 @@ export class MemberOrder {
   #followPlan(status: GroupStatus | undefined): "takenBack" | undefined {
     const plan = this.#plan;
     if (status !== undefined && isPlanned(status, this.#change)) {
-      const through = plan?.through ?? status.last;
+      // A new leader's log may be shorter.
+      const through = Math.min(plan?.through ?? Infinity, status.last);
       this.#plan = { through, isCommitted: plan?.isCommitted === true || status.committed >= through };
       return undefined;
     }
