@@ -14,6 +14,7 @@ import { SnapshotStore } from "../journal/snapshots.ts";
 import { LostEntries } from "../log/following.ts";
 import { logThrift } from "../log/options.ts";
 import type { LogEnd } from "../log/messages.ts";
+import { takesPart } from "../net/gateway.ts";
 import { ReplicatedState } from "../state/replicated.ts";
 import { checksum } from "../platform/checksum.ts";
 import { inMs } from "../platform/clock.ts";
@@ -289,9 +290,13 @@ export class Hosting {
     const isFounder = group.members.voters.length > 0;
     const repairs = this.#options.memory?.repairs;
     const status = hub.status();
-    if (status?.members.length !== 0) repairs?.note(group.name, undefined);
+    const part = repairs?.partIn(group.name);
+    const isEmpty = status?.members.length === 0;
+    // A new leader may have sent the emptied member the log up to its removal.
+    const isStillOut = (part === "voter" || part === "learner") && status !== undefined && !takesPart(status);
+    if (!isEmpty && !isStillOut) repairs?.note(group.name, undefined);
     // An emptied member has a term (R95). One without has only waited to join, and must not add itself.
-    else if ((isFounder && status.term > 0) || repairs?.partIn(group.name) !== undefined)
+    else if (part !== undefined || (isFounder && status.term > 0))
       this.#options.repair?.(group.name, undefined);
     else if (isFounder)
       this.#log.warn(

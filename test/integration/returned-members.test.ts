@@ -13,6 +13,7 @@ import { newClusterId } from "../../src/files/cluster-id.ts";
 import { createDataFolder } from "../../src/files/data-folder.ts";
 import type { Part } from "../../src/files/repairs-file.ts";
 import { connect, map } from "../../src/index.ts";
+import { takesPart } from "../../src/net/gateway.ts";
 import { TcpNetwork } from "../../src/net/tcp-network.ts";
 import { mapMachine } from "../../src/state/index.ts";
 import { rot } from "../support/rot.ts";
@@ -242,6 +243,21 @@ describe("the repair of a damaged journal", { timeout: 60_000 }, () => {
     cluster.delayAddition("agent_3", "agent_2");
     await cluster.run("agent_2", true);
     expect(await cluster.firstOf(repaired, replaced)).toBe(repaired);
+  });
+
+  // A new leader sends that log if it does not know yet that the removal is committed.
+  test("an interrupted repair goes on, although the agent has got the log up to its removal", async () => {
+    const cluster = await new Cluster().start();
+    const group = await cluster.client();
+    await group.transferLeadership("agent_1");
+    await group.changeMembers({ agent_2: "removed" });
+    const removed = cluster.agent("agent_2").hub("main")!;
+    await until(() => !takesPart(removed.status()!), "its log has the removal");
+    await cluster.agent("agent_2").close();
+    writeFileSync(join(cluster.folderOf("agent_2"), "repairs.json"), JSON.stringify({ main: "voter" }));
+    await cluster.run("agent_2");
+    expect(await cluster.firstOf(repaired)).toBe(repaired);
+    await expect.poll(() => cluster.agent("agent_2").hub("main")!.status()!.members).toContain("agent_2");
   });
 
   test("gives a voter its vote back, although a plan to replace it was waiting when the repair began", async () => {
