@@ -7,6 +7,7 @@ import { createRequire } from "node:module";
 import {
   copyFileSync,
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -76,6 +77,16 @@ for (const name of [...Object.keys(manifest.dependencies), "undici-types"]) {
   mkdirSync(dirname(place), { recursive: true });
   symlinkSync(join(modules, name), place);
 }
+
+// The package has no room for the whole manual. A message that names one of the other pages must say where it is.
+for (const path of globSync("dist/**/*.js", { cwd: installed }))
+  for (const [page] of readFileSync(join(installed, path), "utf8").matchAll(
+    /docs\/[\w/-]+\.md(?! in the repository)/g,
+  ))
+    if (!existsSync(join(installed, page))) {
+      console.error(`package-check: ${path} names ${page}, which the package lacks`);
+      process.exit(1);
+    }
 
 const names = subpaths.map((path) => `quorate${path.slice(1)}`);
 const lines = names.map(

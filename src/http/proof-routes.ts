@@ -14,7 +14,7 @@ const envelope = v.pipe(
     payload: v.string(),
     signatures: v.array(v.looseObject({ sig: v.string() })),
   }),
-  v.description("DSSE over an in-toto statement: see docs/certificates.md."),
+  v.description("DSSE over an in-toto statement: see docs/certificates.md in the repository."),
 );
 
 const question = v.strictObject({

@@ -63,7 +63,7 @@ function storyRunner(
   if (needsLog !== undefined)
     throw usageFailure(
       `${needsLog.file}:${needsLog.line}: this line is for raft and paxos, not for ${mechanism}.`,
-      "docs/simulation.md says which lines all know.",
+      "docs/simulation.md in the repository says which lines all know.",
     );
   return {
     runSeed: (seed, interrupts) =>

@@ -21,7 +21,7 @@ export function scenarioNamed(name: string, text: string = scenarioText(name)): 
     return parseScenario(text, { file: isOwn(name) ? `${name}${extension}` : name, name });
   } catch (error) {
     if (!(error instanceof ScenarioError)) throw error;
-    throw usageFailure(error.message, "docs/simulation.md explains the language.");
+    throw usageFailure(error.message, "docs/simulation.md in the repository explains the language.");
   }
 }
 

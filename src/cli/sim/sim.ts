@@ -65,7 +65,10 @@ function withOptions(command: Command): Command {
       "with pbft: number of lying members (default: up to as many as the group tolerates)",
       wholeNumber(0, 7),
     )
-    .option("--lies <names...>", "with pbft: what they do (docs/simulation.md; default: a few, by the seed)")
+    .option(
+      "--lies <names...>",
+      "with pbft: what they do (docs/simulation.md in the repository; default: a few, by the seed)",
+    )
     .option("--seconds <s>", "simulated seconds with faults (default: 5 to 20, by the seed)", timeIn("s"))
     .option(
       "--steps <n>",
@@ -76,12 +79,12 @@ function withOptions(command: Command): Command {
     .option("--light", "no faults and little load: for measuring the simulator")
     .option(
       "--scenario [story]",
-      "run a scenario instead of random faults: a name or a file (docs/simulation.md); without a value, list the names",
+      "run a scenario instead of random faults: a name or a file (docs/simulation.md in the repository); without a value, list the names",
     )
     .optionsGroup("Details of one run:")
     .option("--log <file>", "with --seed: write all events in words, one per line; - for standard output")
     .option("--page", "show the run in a browser; without other options, stories to watch and to break")
-    .option("--trace <file>", "like --log, but as JSON lines (docs/simulation.md)")
+    .option("--trace <file>", "like --log, but as JSON lines (docs/simulation.md in the repository)")
     .option(
       "--shrink [file]",
       "with --seed: reduce the failure as far as possible, and write it to a file (default: seed-<n>.json)",

@@ -250,6 +250,8 @@ export class Reader {
       for (const literal of literals) if (!forms.has(literal)) forms.set(literal, form.text);
     const meant = nearest(word.text, forms.keys());
     if (meant !== undefined) return `. Did you mean "${forms.get(meant)}"?`;
-    return this.#misses.every(({ opens }) => opens) ? ". docs/simulation.md lists what there is" : "";
+    return this.#misses.every(({ opens }) => opens)
+      ? ". docs/simulation.md in the repository lists what there is"
+      : "";
   }
 }

@@ -26,7 +26,10 @@ function worldOf(...lines: readonly string[]): SimulationOptions {
 describe("an error in a scenario", () => {
   it.each([
     ["crahs a1", '1: expected a command, but this is "crahs". Did you mean "crash AGENTS"?'],
-    ["dance", '1: expected a command, but this is "dance". docs/simulation.md lists what there is'],
+    [
+      "dance",
+      '1: expected a command, but this is "dance". docs/simulation.md in the repository lists what there is',
+    ],
     [
       "crash a4",
       '7: expected agents (a1 to a3, leader, old leader, follower, followers, others, all, or some as in {a1,a2}), but this is "a4"',
