@@ -388,7 +388,7 @@ const declared = {
   callTimeoutMsMax: 86_400_000,
   /** agent: Commands of one session that wait to be sent; most calls are one each. More: `OVERLOADED`. */
   waitingCallsMax: 65_536,
-  /** Answers kept for callers that had given up before they arrived. */
+  /** Answers kept for callers that had given up before they arrived, with at most `sessionAnswersBytesMax`. */
   lateAnswersMax: 1024,
   /** agent: Input that a command reads whole: a value, past votes, or decisions from stdin or a pipe. More: `TOO_LARGE`. A file with one decision a line or row may have any size. */
   decisionFileBytesMax: 268_435_456, // 256 MiB

@@ -17,7 +17,7 @@ import {
   undoingCall,
   type CheckedCall,
 } from "./options.ts";
-import type { IndexedAnswer, Details, TableClient } from "./table-client.ts";
+import type { CommandAnswer, IndexedAnswer, Details, TableClient } from "./table-client.ts";
 
 interface ClaimChecks {
   readonly ttlMs: (ttlMs: unknown) => number;
@@ -50,6 +50,8 @@ export class Claim {
   #isAnswered = false;
   /** Timeout of each request, if the call has no `timeoutMs`. */
   answerTimeoutMs: number = ordinaryCall.timeoutMs;
+  /** Its repeated requests keep a place in line, so they overtake. Those for a gate must not: one may follow a `withdraw` that still waits. */
+  hasLine = false;
 
   /** Throws `BAD_OPTION`. */
   constructor(table: TableClient, name: string, options: ClaimOptions) {
@@ -74,14 +76,15 @@ export class Claim {
     details: Details,
   ): Promise<IndexedAnswer<T> & { readonly askedAtMs: number }> {
     if (this.table.client.isClosing) return this.table.client.refuse();
-    const askedAtMs = this.table.client.clock.passedMs();
+    const calledAtMs = this.table.client.clock.passedMs();
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
-    const call = { timeoutMs, signal: this.signal, requestId: "", isPoll: this.#isAnswered };
-    const { answer, index } = await this.send<T>(command, details, call);
+    const isPoll = this.#isAnswered;
+    const call = { timeoutMs, signal: this.signal, requestId: "", isPoll, overtakes: isPoll && this.hasLine };
+    const { answer, index, waitedMs } = await this.send<T>(command, details, call);
     this.#isAnswered = true;
     this.answerTimeoutMs = silenceMsMax;
-    return { answer, index, askedAtMs };
+    return { answer, index, askedAtMs: calledAtMs + waitedMs };
   }
 
   /** The wait ends with the answer at this index. Polls don't update `lastSeen`, so we do: the caller's next watch begins there. */
@@ -117,7 +120,7 @@ export class Claim {
   }
 
   /** Sends a command about this claim. */
-  send<T>(command: string, details: Details, call: CheckedCall = ordinaryCall): Promise<IndexedAnswer<T>> {
+  send<T>(command: string, details: Details, call: CheckedCall = ordinaryCall): Promise<CommandAnswer<T>> {
     return this.table.commandWithClaim<T>(command, { name: this.name, claim: this.id, ...details }, call);
   }
 

@@ -160,6 +160,21 @@ export class KeepAlive {
     this.#abort();
   }
 
+  /**
+   * Calls `giveBack`, and ends. In that order, because a listener of the signal may close the client. But its command leaves only
+   * after the listeners have run, because another client may get the claim at once.
+   */
+  endWith<T>(because: string, giveBack: () => T): T {
+    const session = this.#wasSignalRead ? this.#options.client.session : undefined;
+    session?.hold();
+    try {
+      return giveBack();
+    } finally {
+      this.end(because);
+      session?.release();
+    }
+  }
+
   /** Does nothing unless the signal exists. */
   #abort(): void {
     if (this.#ending === undefined) return;

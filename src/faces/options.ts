@@ -60,8 +60,10 @@ export interface CheckedCall extends CheckedWait {
   readonly isFirst?: true;
   /** The caller gave no timeout; see `backlog-timeout.ts`. */
   readonly hasDefaultTimeout?: boolean;
-  /** A renewal is sent before the commands that wait in the client: a holder's own writes must not cost it its lease. */
-  readonly overtakes?: true;
+  /** It is sent before the commands that wait in the client: a client's own writes must not cost it its lease, or its place in line. */
+  readonly overtakes?: boolean;
+  /** It ends what the client holds, so a full queue takes it, up to twice its limit. */
+  readonly endsClaim?: true;
   /** A repeated request of a waiting call. The caller never sees its answer, so that must not move the start of its next watch. */
   readonly isPoll?: boolean;
   /** Only the call ends at the timeout: the command is sent until it is applied. So ignore the error's `outcome`. */
@@ -167,7 +169,14 @@ export const ordinaryCall: CheckedCall = Object.freeze({
  * For a command that gives up a claim. It is resent until it is applied, because the claim may still be granted after a long
  * outage.
  */
-export const undoingCall: CheckedCall = Object.freeze({ ...ordinaryCall, outlivesTimeout: true });
+export const undoingCall: CheckedCall = Object.freeze({
+  ...ordinaryCall,
+  outlivesTimeout: true,
+  endsClaim: true,
+});
+
+/** A task that never began has no writes to wait for. If its claim expired behind others, that would cost an attempt. */
+export const decliningCall: CheckedCall = Object.freeze({ ...undoingCall, overtakes: true });
 
 /** For a call of several requests: gives the options for the next one, which may wait only for the time that is left. */
 export function countdown<Wait extends CheckedWait>(clock: FaceClock, wait: Wait): () => Wait {

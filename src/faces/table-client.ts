@@ -33,6 +33,11 @@ export interface IndexedAnswer<T> {
   readonly index: number;
 }
 
+export interface CommandAnswer<T> extends IndexedAnswer<T> {
+  /** The command waited at least this long in the client. A grant counts from then, unless its request id was used before. */
+  readonly waitedMs: number;
+}
+
 export interface TableNews<News> {
   readonly topic: string;
   readonly index: number;
@@ -66,14 +71,14 @@ export class TableClient<Row extends object = object> {
   readonly client: GroupClient;
   readonly rows: RowFormat<Row>;
   readonly machine: string;
-  readonly #command: Command<IndexedAnswer<unknown>, MachineCall>;
+  readonly #command: Command<CommandAnswer<unknown>, MachineCall>;
 
   constructor(client: GroupClient, machine: string, rows: RowFormat<Row>) {
     this.client = client;
     this.rows = rows;
     this.machine = machine;
-    const decode = (bytes: Uint8Array, index: number): IndexedAnswer<unknown> => {
-      return { answer: decodeResult(bytes), index };
+    const decode = (bytes: Uint8Array, index: number, waitedMs: number): CommandAnswer<unknown> => {
+      return { answer: decodeResult(bytes), index, waitedMs };
     };
     this.#command = { machine, write: writeCall, decode };
   }
@@ -89,16 +94,16 @@ export class TableClient<Row extends object = object> {
     return (await this.command<T>(command, argument, call)).answer;
   }
 
-  command<T>(name: string, argument: Json, call: CheckedCall): Promise<IndexedAnswer<T>> {
+  command<T>(name: string, argument: Json, call: CheckedCall): Promise<CommandAnswer<T>> {
     const answered = this.client.session.run(this.#command, { name, argument }, call);
-    return answered as Promise<IndexedAnswer<T>>;
+    return answered as Promise<CommandAnswer<T>>;
   }
 
   /**
    * Like `command`, for an idempotent command, such as one that names the caller's claim. It is also retried after its session
    * has expired.
    */
-  commandWithClaim<T>(name: string, argument: Json, call: CheckedCall): Promise<IndexedAnswer<T>> {
+  commandWithClaim<T>(name: string, argument: Json, call: CheckedCall): Promise<CommandAnswer<T>> {
     const { clock } = this.client;
     const askedAtMs = clock.nowMs();
     return this.command<T>(name, argument, call).catch((error: unknown) => {

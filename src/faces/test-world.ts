@@ -14,9 +14,9 @@ import type { ChangesResult, GroupStatus, NowResult, QueryResult } from "../net/
 import { ReplicatedState } from "../state/index.ts";
 import { FakeClock, settle } from "./test-clock.ts";
 
-const beginningMs = 1_767_225_600_000;
+export const beginningMs = 1_767_225_600_000;
 const changesMax = 1000;
-/** The delay of every message. */
+/** The usual delay of a message. */
 const travelMs = 1;
 const stepMs = 10;
 
@@ -148,6 +148,8 @@ export class Participant {
 class Connection extends AskingGateway {
   readonly group = groupName("small");
   isCut = false;
+  /** How long a request travels. */
+  requestMs: number = travelMs;
   #isLeaderless = false;
   readonly #world: SmallWorld;
   readonly #owner: Participant;
@@ -243,7 +245,7 @@ class Connection extends AskingGateway {
 
   /** Sends a request. */
   #send(arrive: () => void): void {
-    if (!this.isCut) this.#world.after(travelMs, arrive);
+    if (!this.isCut) this.#world.after(this.requestMs, arrive);
   }
 
   /** Sends an answer back. While the client is paused, the answer waits. */

@@ -280,3 +280,23 @@ test("a task loses no attempt if the group has dropped the answer to its claim (
   });
   expect(await agent.ask("POST", "/v1/queues/mail/take")).toMatchObject({ task: { attempt: 1 } });
 });
+
+test("S19: renewals overtake the other requests of their caller", async () => {
+  const agent = await runningAgent();
+  const lease = await agent.ask("PUT", "/v1/leases/deploy?claim=one");
+  await agent.ask("POST", "/v1/gates/pay/begin?claim=one", {});
+  await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1 });
+  const { id, token } = (await agent.ask("POST", "/v1/queues/mail/take"))["task"] as Record<string, number>;
+  const commands = vi.spyOn(TableClient.prototype, "command");
+  onTestFinished(() => commands.mockRestore());
+  await agent.ask("PUT", `/v1/leases/deploy?claim=one&token=${String(lease["token"])}`);
+  await agent.ask("POST", "/v1/gates/pay/renew?claim=one");
+  await agent.ask("POST", "/v1/queues/mail/renew", { id, token });
+  await agent.ask("POST", "/v1/queues/mail/done", { id, token });
+  expect(commands.mock.calls.map(([name, , { overtakes }]) => [name, overtakes])).toEqual([
+    ["renew", true],
+    ["renew", true],
+    ["extend", true],
+    ["acknowledge", false],
+  ]);
+});

@@ -110,7 +110,10 @@ export async function renewGrant<Holder extends { readonly token: number }>(
   const find = async (): Promise<Holder | undefined> =>
     (await holders(read)).find((holder) => holder.token === token);
   if ((await find()) === undefined) return undefined;
-  const { answer } = await table.commandWithClaim<RenewAnswer>("renew", renewal, call);
+  const { answer } = await table.commandWithClaim<RenewAnswer>("renew", renewal, {
+    ...call,
+    overtakes: true,
+  });
   return answer.kind === "held" ? find() : undefined;
 }
 

@@ -80,7 +80,8 @@ async function asHolder(
   const table = request.group().gates;
   const name = table.named(request.path.name);
   const argument = { name, claim: request.query.claim, ...details };
-  const { answer } = await table.commandWithClaim<GateHoldAnswer>(command, argument, checkedCall(request));
+  const call = { ...checkedCall(request), overtakes: command === "renew" };
+  const { answer } = await table.commandWithClaim<GateHoldAnswer>(command, argument, call);
   return { name, isDone: answer.kind === "done" };
 }
 

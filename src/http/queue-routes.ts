@@ -5,7 +5,7 @@ import * as v from "valibot";
 import type { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { abortedError, asUnknownOutcome, hasUnknownOutcome } from "../faces/call.ts";
-import { type CheckedCall, ordinaryCall, undoingCall } from "../faces/options.ts";
+import { type CheckedCall, decliningCall, ordinaryCall, undoingCall } from "../faces/options.ts";
 import { checkReason } from "../faces/queues/held-task.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
@@ -65,7 +65,7 @@ async function claimOrDecline(
   const unabortable = { ...call, signal: undefined };
   const decline = async ({ answer }: IndexedAnswer<ClaimAnswer>): Promise<void> => {
     if (answer.kind === "task")
-      await queues.command("decline", { ...argument, id: answer.id, token: answer.token }, undoingCall);
+      await queues.command("decline", { ...argument, id: answer.id, token: answer.token }, decliningCall);
   };
   // This declines the task, too, unless the group still follows version 1.
   const leave = async (): Promise<unknown> => queues.commandWithClaim("leave", argument, undoingCall);
@@ -110,7 +110,7 @@ function claimInRounds(
     // The task of a repeated answer may have expired since, and an agent that lags can't tell a repeat. So we always renew.
     const held = { ...argument, id: answer.id, token: answer.token };
     const renewal = await queues
-      .command<HeldAnswer>("extend", held, { ...wait, requestId: "" })
+      .command<HeldAnswer>("extend", held, { ...wait, requestId: "", overtakes: true })
       .catch((error: unknown) => {
         throw asUnknownOutcome(error, "Repeat the request with the same Idempotency-Key to get its task.");
       });
@@ -239,7 +239,8 @@ export const queueRoutes: readonly Route[] = [
         const details = command === "extend" ? { ttlMs: request.query.ttl } : {};
         const argument: { name: string; reason?: string } = { name, ...request.body, ...details };
         if (argument.reason) argument.reason = checkReason(argument.reason);
-        const { answer } = await table.command<HeldAnswer>(command, argument, checkedCall(request));
+        const call = { ...checkedCall(request), overtakes: command === "extend" };
+        const { answer } = await table.command<HeldAnswer>(command, argument, call);
         if (answer.kind === "held")
           return { name, id: request.body.id, token: request.body.token, ...details };
         const hint = "It is finished already, or took too long and went back to the queue. Take another one.";

@@ -24,7 +24,7 @@ interface Ran<R> {
 }
 
 /** A long timeout for storing the receipt, because the action has run. */
-const receiptMsMax = 60_000;
+const finishingCall: CheckedCall = Object.freeze({ ...ordinaryCall, timeoutMs: 60_000, endsClaim: true });
 /** Keeps the reason short enough for the limit on names. */
 const becauseCharactersMax = 80;
 
@@ -106,7 +106,7 @@ export class GateHold {
     let isKept: boolean;
     try {
       const kept = checkedJson(receipt);
-      isKept = await this.#report("finish", { receipt: kept }, { ...ordinaryCall, timeoutMs: receiptMsMax });
+      isKept = await this.#report("finish", { receipt: kept }, finishingCall);
     } catch (cause) {
       this.#keepAlive.end("is given up: its receipt could not be kept");
       const code = cause instanceof QuorateError ? cause.code : "TIMEOUT";

@@ -148,7 +148,8 @@ async function take(
   const areas = checkAreas(given);
   const { intent, shared, ...checked } = checkAreaOptions(options);
   const claim = new Claim(table, areas[0]!, checked);
-  if (waitMs > 0) claim.answerTimeoutMs = silenceMsMax;
+  claim.hasLine = waitMs > 0;
+  if (claim.hasLine) claim.answerTimeoutMs = silenceMsMax;
   const wanted = { areas, intent, shared, ttlMs: claim.ttlMs, waitMs };
   let busy: BusyArea | undefined;
   const ask = async (): Promise<Reply> => {

@@ -96,9 +96,11 @@ export class HeldLease implements Lease {
   }
 
   release(): Promise<void> {
-    this.#released ??= this.#claim.table.client.finishBeforeClosing(this.#claim.giveUp("release"));
-    this.#keepAlive.end("was released");
-    return this.#released;
+    const claim = this.#claim;
+    return this.#keepAlive.endWith(
+      "was released",
+      () => (this.#released ??= claim.table.client.finishBeforeClosing(claim.giveUp("release"))),
+    );
   }
 
   [Symbol.asyncDispose](): Promise<void> {

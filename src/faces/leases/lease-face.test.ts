@@ -65,6 +65,8 @@ describe("a lease", () => {
   it("S19: counts a renewal's time from when it was sent, however late the answer comes", async () => {
     const { small, join, during } = world();
     const ann = join("ann");
+    // Open the session first, so that the request leaves at once.
+    await during(100, ann.leases.tryAcquire("other"));
     const sentAtMs = small.nowMs + 3000;
     const lease = await during(100, ann.leases.acquire("deploy", { ttlMs: 9000 }));
     await small.pass(sentAtMs - small.nowMs);

@@ -61,7 +61,8 @@ export interface BusyLease {
 export interface LeaseFace {
   /**
    * Waits in line until it holds the lease. Without `timeoutMs` it waits as long as needed, but rejects if no agent
-   * answers for a minute. With `timeoutMs` it rejects with `TIMEOUT` after that time, and has then left the line.
+   * answers for a minute. With `timeoutMs` it rejects with `TIMEOUT` after that time, and has then left the line. Leaving
+   * takes up to a second more if the group is slow.
    */
   acquire(name: string, options?: LeaseOptions): Promise<Lease>;
   /** Takes the lease if it is free. Does not wait for other holders. */
@@ -159,6 +160,7 @@ class Acquisition {
   /** `lines`: the waiting callers of all handles, by lease name. */
   wait(lines: Map<string, LeaseLine>): Promise<Lease> {
     this.#claim.answerTimeoutMs = silenceMsMax;
+    this.#claim.hasLine = true;
     return this.#claim.giveUpUnlessAnswered("release", () => this.#wait(lines));
   }
 

@@ -7,7 +7,7 @@ import { limits } from "../../core/limits.ts";
 import type { Json } from "../../state/index.ts";
 import { fullAnswer, type ShortAnswer } from "../../state/several-leases.ts";
 import type { CheckedCall, GatheredCalls } from "../options.ts";
-import { type IndexedAnswer, TableClient } from "../table-client.ts";
+import { type CommandAnswer, TableClient } from "../table-client.ts";
 
 /** The argument of `acquire` or `release`. */
 type Argument = {
@@ -37,7 +37,7 @@ export class LeaseTable<Row extends object> extends TableClient<Row> {
   #first: Request | undefined;
   #sharing: "untried" | "on" | "off" = "untried";
 
-  override command<T>(command: string, given: Json, call: CheckedCall): Promise<IndexedAnswer<T>> {
+  override command<T>(command: string, given: Json, call: CheckedCall): Promise<CommandAnswer<T>> {
     const argument = given as Argument;
     const { session, clock } = this.client;
     const isBusy = session.tick.isOpen && session.tick.hasCalls(callsMin);
@@ -47,7 +47,7 @@ export class LeaseTable<Row extends object> extends TableClient<Row> {
     const answered = new Promise<unknown>((resolve, reject) =>
       this.#gather({ command, argument, call, deadlineMs, count: 1, resolve, reject }),
     );
-    return answered as Promise<IndexedAnswer<T>>;
+    return answered as Promise<CommandAnswer<T>>;
   }
 
   #gather(request: Request): void {
@@ -77,10 +77,10 @@ export class LeaseTable<Row extends object> extends TableClient<Row> {
       {
         count: requests.length,
         resolve: (result) => {
-          const { answer, index } = result as IndexedAnswer<readonly ShortAnswer[] | undefined>;
+          const { answer, index, waitedMs } = result as CommandAnswer<readonly ShortAnswer[] | undefined>;
           // Don't throw into the session if a faulty agent sends no list.
           requests.forEach(({ resolve }, at) =>
-            resolve({ answer: fullAnswer(answer?.[at] ?? { kind: "malformed" }), index }),
+            resolve({ answer: fullAnswer(answer?.[at] ?? { kind: "malformed" }), index, waitedMs }),
           );
         },
         reject: (error) => this.#failed(requests, error),

@@ -4,7 +4,15 @@ import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { startOfText } from "../../core/text.ts";
 import type { ClaimAnswer, HeldAnswer, Json } from "../../state/index.ts";
-import { checker, checkWhole, ordinaryCall, undoingCall, type CheckedCall, type Checks } from "../options.ts";
+import {
+  checker,
+  checkWhole,
+  decliningCall,
+  ordinaryCall,
+  undoingCall,
+  type CheckedCall,
+  type Checks,
+} from "../options.ts";
 import type { Details, TableClient } from "../table-client.ts";
 import { checkTtlMs, KeepAlive } from "../keep-alive.ts";
 
@@ -194,7 +202,7 @@ export class HeldTask<V extends Json> implements Task<V> {
     // The task is still renewed while we wait, so wait at least as long as we hold it.
     const timeoutMs = Math.max(ordinaryCall.timeoutMs, this.#keepAlive.remainingMs);
     try {
-      const call = { ...ordinaryCall, timeoutMs, requestId: this.#requestId };
+      const call = { ...ordinaryCall, timeoutMs, requestId: this.#requestId, endsClaim: true } as const;
       const isDone = await this.#send("acknowledge", {}, call);
       this.#keepAlive.end(isDone ? "is done" : "was handed out again");
       return isDone;
@@ -208,13 +216,13 @@ export class HeldTask<V extends Json> implements Task<V> {
   }
 
   async #leave(command: "decline" | "giveBack", details: Details): Promise<void> {
-    // If this does not arrive, the claim expires soon.
-    const leaving = this.#send(command, details, undoingCall).catch(() => false);
-    this.#ending = leaving.then(() => false);
-    const left = this.#table.client.finishBeforeClosing(leaving);
-    // Last, because a listener of the signal may close the client.
-    this.#keepAlive.end("was given back");
-    await left;
+    await this.#keepAlive.endWith("was given back", () => {
+      // If this does not arrive, the claim expires soon.
+      const call = command === "decline" ? decliningCall : undoingCall;
+      const leaving = this.#send(command, details, call).catch(() => false);
+      this.#ending = leaving.then(() => false);
+      return this.#table.client.finishBeforeClosing(leaving);
+    });
   }
 
   /** Sends a command about this task. Resolves to false if it is no longer this worker's. */

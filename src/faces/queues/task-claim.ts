@@ -130,15 +130,15 @@ export class TaskClaim<V extends Json> {
       const leftMs = deadlineMs - clock.nowMs();
       if (leftMs <= 0 && !mustAsk) return undefined;
       const call = { timeoutMs: Math.max(leftMs, this.#answerTimeoutMs), signal, requestId: "" };
-      const askedAtMs = clock.passedMs();
+      const calledAtMs = clock.passedMs();
       // A session keeps only so many bytes of answers, and large tasks fill them. With `takesOne`, a repeat costs no attempt (S25).
-      const { answer, index } = await this.#table.commandWithClaim<ClaimAnswer>(
+      const { answer, index, waitedMs } = await this.#table.commandWithClaim<ClaimAnswer>(
         "claim",
         this.#argument,
         call,
       );
       if (answer.kind === "task") {
-        const task = this.#hold(answer, askedAtMs);
+        const task = this.#hold(answer, calledAtMs + waitedMs);
         if (!task.isOver && !signal.aborted) return task;
         // The caller has left, or the answer took so long that another worker may have the task. Return it at once, so
         // that no worker waits for it to expire.

@@ -22,7 +22,7 @@ export function resultOf(
   switch (answer.kind) {
     case "answered":
       try {
-        return { value: pending.command.decode(answer.bytes, answer.index) };
+        return { value: pending.command.decode(answer.bytes, answer.index, pending.waitedMs) };
       } catch (error) {
         return malformedAnswerError(error);
       }

@@ -15,8 +15,8 @@ export interface Command<T, Content> {
   readonly machine: string;
   /** Writes the command's bytes. Called once, during the call. Must not make another call meanwhile. */
   write(writer: ByteWriter, content: Content): void;
-  /** `index` is the log index at which the command was first applied. Throws `MalformedError`. */
-  decode(answer: Uint8Array, index: number): T;
+  /** `index` is the log index at which the command was first applied; `waitedMs` is that of `PendingCommand`. Throws `MalformedError`. */
+  decode(answer: Uint8Array, index: number, waitedMs: number): T;
   /** If set, only the leader may append the command. If this agent does not lead, the call resolves to `value`. */
   readonly unlessLeader?: { readonly value: T };
   /** If set, called with each state that is observed until the call is over. A state may be reported twice. */
@@ -66,6 +66,10 @@ export class PendingCommand extends Waiter {
   session = 0;
   /** 0 until the command has one. */
   sequence = 0;
+  /** By the clock's `nowMs`, rounded up: a fraction would cost an allocation. */
+  calledAtMs = 0;
+  /** It waited at least this long in the client before it was first sent. */
+  waitedMs = 0;
   /** The entry's header must be written before it is sent. */
   needsHeader = true;
   /** Sent, and neither answered nor refused since. */
@@ -151,6 +155,15 @@ export class PendingCommand extends Waiter {
     this.entry = entry;
     this.needsHeader = true;
     this.#isFiller = true;
+  }
+
+  /** It leaves the queue, and is about to be sent. */
+  enterSession(session: number, sequence: number, nowMs: number): void {
+    // If an earlier session has applied it, we get that answer.
+    if (this.session === 0) this.waitedMs = Math.max(0, Math.floor(nowMs) - this.calledAtMs);
+    this.place = "window";
+    this.session = session;
+    this.sequence = sequence;
   }
 
   /** Prepares it to be sent in another session. */

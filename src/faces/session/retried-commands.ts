@@ -21,6 +21,7 @@ interface RetriedCommand {
 
 export class RetriedCommands {
   readonly #late = new Map<string, Uint8Array>();
+  #lateBytes = 0;
   readonly #asked = new Map<string, RetriedCommand>();
 
   get isWaiting(): boolean {
@@ -41,9 +42,13 @@ export class RetriedCommands {
   /** Keeps an answer whose caller has left, for a later retry. Copies the bytes. */
   keepLate(session: number, sequence: number, answer: Uint8Array): void {
     this.#late.set(requestIdOf(session, sequence), answer.slice());
-    if (this.#late.size <= limits.lateAnswersMax) return;
-    const [oldest] = this.#late.keys();
-    this.#late.delete(oldest!);
+    this.#lateBytes += answer.length;
+    for (const [requestId, oldest] of this.#late) {
+      if (this.#late.size <= limits.lateAnswersMax && this.#lateBytes <= limits.sessionAnswersBytesMax)
+        return;
+      this.#late.delete(requestId);
+      this.#lateBytes -= oldest.length;
+    }
   }
 
   late(requestId: string): Uint8Array | undefined {

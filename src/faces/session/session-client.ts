@@ -100,8 +100,8 @@ export class SessionClient implements CommandOwner {
   readonly #budget: SendBudget;
   readonly #flushNow = (): void => this.#flush();
   readonly #pool: SessionPool<SessionClient>;
-  /** `offered`: it is in the pool. `never`: a caller may retry with a request id of this session, so its answers must stay. */
-  #handOver: "possible" | "offered" | "never" = "possible";
+  /** A caller may retry with a request id of this session, so its answers must stay: we neither lend nor close it. */
+  #keepsSession = false;
   #wasInterrupted = false;
   /** The handle that lent us the session. We return the session to it when we close. */
   #lender: SessionClient | undefined;
@@ -232,9 +232,10 @@ export class SessionClient implements CommandOwner {
     this.#closed = error;
     this.#retransmitter.close();
     this.#pool.leave(this.#flushNow, this.#clock);
+    this.#pool.withdraw(this);
     if (this.#lender !== undefined && this.#passTo(this.#lender)) this.#lender.#offer();
     this.#rejectAll([...this.#window.from(0), ...this.#queue.clear(), ...this.#retried.clear()], error);
-    if (this.#session !== 0 && this.#window.isEmpty && this.#handOver !== "never") {
+    if (this.#session !== 0 && this.#window.isEmpty && !this.#keepsSession) {
       const { next } = this.#window;
       const header = { kind: "closeSession", session: this.#session, sequence: next, unsettled: 1 } as const;
       this.#gateway.propose([encodeCommand(header, emptyBytes)], toAnyMember);
@@ -267,7 +268,7 @@ export class SessionClient implements CommandOwner {
   }
 
   #leave(pending: PendingCommand, error: QuorateError): void {
-    if (error.outcome === "unknown") this.#handOver = "never";
+    if (error.outcome === "unknown") this.#keepsSession = true;
     this.#reject(pending, error);
     switch (pending.place) {
       case "queue":
@@ -384,11 +385,13 @@ export class SessionClient implements CommandOwner {
     const requestId = chosenId === "" && isQuiet ? this.#newRequestId() : chosenId;
     const entry = this.#encoder.encode(command, content, earlier === undefined ? requestId : "");
     if (entry.length > limits.entryBytesMax) throw tooLargeError(entry.length);
-    if (this.#queue.count >= this.#queuedMax && call.overtakes !== true)
+    const queuedMax = call.endsClaim === true ? 2 * this.#queuedMax : this.#queuedMax;
+    if (this.#queue.count >= queuedMax && call.overtakes !== true)
       throw unansweredError("OVERLOADED", outcome, askedFor);
     const pending = new PendingCommand(this, command, entry, requestId, signal);
     pending.isRepeat = isRepeat;
     pending.copyFlags(call);
+    pending.calledAtMs = Math.ceil(nowMs);
     if (call.isInBackground !== true) {
       pending.deadlineMs = nowMs + timeoutMs;
       this.#waiters.add(pending, nowMs);
@@ -444,15 +447,14 @@ export class SessionClient implements CommandOwner {
   #send(): number {
     if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
     const batch: PendingCommand[] = [];
+    const nowMs = this.#clock.nowMs();
     // A holder must not wait for other handles: its release waits in `#queue`, behind its writes.
     const retry = this.isPinned ? undefined : this.#flushNow;
     while (!this.#window.isFull) {
       const pending = this.#queue.peek();
       if (pending === undefined || !this.#budget.admits(pending, retry)) break;
       this.#queue.shift();
-      pending.place = "window";
-      pending.session = this.#session;
-      pending.sequence = this.#window.add(pending);
+      pending.enterSession(this.#session, this.#window.add(pending), nowMs);
       batch.push(pending);
     }
     this.#propose(batch);
@@ -509,8 +511,7 @@ export class SessionClient implements CommandOwner {
 
   /** Takes an idle session from another handle, if there is one. That saves a write, and a place in the group's session table. */
   #takeOver(): void {
-    for (let other = this.#pool.idle.pop(); other !== undefined; other = this.#pool.idle.pop()) {
-      if (other.#handOver === "offered") other.#handOver = "possible";
+    for (let other = this.#pool.take(); other !== undefined; other = this.#pool.take()) {
       if (other.isPinned || !other.#passTo(this)) continue;
       this.#lender = other.#lender ?? other;
       other.#lender = undefined;
@@ -519,9 +520,7 @@ export class SessionClient implements CommandOwner {
   }
 
   #offer(): void {
-    if (this.#handOver !== "possible") return;
-    this.#handOver = "offered";
-    this.#pool.idle.push(this);
+    if (!this.#keepsSession) this.#pool.offer(this);
   }
 
   /** Gives the session to a handle that has none, if it is idle and had an answer just now. */
@@ -530,7 +529,7 @@ export class SessionClient implements CommandOwner {
     if (this.#session === 0 || this.#isWaiting || this.#queue.count > 0) return false;
     // In an outage, a command without a session ends as not done. With one, its outcome would be unknown.
     if (this.#wasInterrupted || this.#gateway.problem() !== undefined) return false;
-    if (this.#handOver === "never" || this.#clock.nowMs() - this.#heardMs > handOverMsMax) return false;
+    if (this.#keepsSession || this.#clock.nowMs() - this.#heardMs > handOverMsMax) return false;
     this.#gateway.forgetSession?.(this.#session);
     [next.#session, this.#session] = [this.#session, 0];
     [next.#window, this.#window] = [this.#window, next.#window];

@@ -1,6 +1,7 @@
 /** Goal: a burst of handles opens few sessions, and none of them waits for ever. Method: sessions over gateways that the test drives. */
 import { expect, test } from "vitest";
-import { entryKind } from "../../core/entry.ts";
+import { entryKind, entrySequence, entrySession } from "../../core/entry.ts";
+import { encodeRejection } from "../../state/answers.ts";
 import type { SessionClient } from "./session-client.ts";
 import { openingMax, SessionPool } from "./session-pool.ts";
 import { opened, run, world, type World } from "./test-session.ts";
@@ -41,4 +42,15 @@ test.each<[string, string, (owner: World) => void]>([
   const other = world({ pool });
   send(other);
   expect(entryKind(other.gateway.inFlight[0]!.commands[0]!, 0)).toBe(kind);
+});
+
+test("a closed handle leaves the pool, although its lender comes back on top of it", async () => {
+  const pool = new SessionPool<SessionClient>();
+  const lender = await opened({ pool });
+  const borrower = world({ pool });
+  send(borrower);
+  const entry = borrower.gateway.inFlight[0]!.commands[0]!;
+  borrower.session.answered(entrySession(entry, 0), entrySequence(entry, 0), encodeRejection(9, "No."));
+  borrower.session.close();
+  expect([pool.take(), pool.take()]).toEqual([lender.session, undefined]);
 });

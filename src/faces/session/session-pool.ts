@@ -9,14 +9,34 @@ import type { FaceClock } from "../../platform/face-clock.ts";
 export const openingMax = 64;
 
 export class SessionPool<Client> {
-  /** Clients whose sessions have had all their answers, the latest last. */
-  readonly idle: Client[] = [];
   /** Why the last session was not opened. */
   refusal: Refusal | undefined;
   /** When a session was last opened. */
   openedMs = 0;
+  /** Clients whose sessions have had all their answers, the latest last. The set has the same ones. */
+  readonly #idle: Client[] = [];
+  readonly #offered = new Set<Client>();
   readonly #opening = new Set<() => void>();
   readonly #waiting = new Set<() => void>();
+
+  /** Idempotent. */
+  offer(client: Client): void {
+    if (this.#offered.has(client)) return;
+    this.#offered.add(client);
+    this.#idle.push(client);
+  }
+
+  /** Removes and returns the client that was offered last. */
+  take(): Client | undefined {
+    const client = this.#idle.pop();
+    if (client !== undefined) this.#offered.delete(client);
+    return client;
+  }
+
+  /** For a client that closes. `take` may never reach it, because others keep coming on top. Idempotent. */
+  withdraw(client: Client): void {
+    if (this.#offered.delete(client)) this.#idle.splice(this.#idle.lastIndexOf(client), 1);
+  }
 
   /** `retry` identifies the client. False: it must wait until `retry` is called. */
   mayOpen(retry: () => void): boolean {
@@ -33,7 +53,7 @@ export class SessionPool<Client> {
 
   #wake(): void {
     for (const retry of this.#waiting) {
-      if (this.#opening.size >= openingMax && this.idle.length === 0) return;
+      if (this.#opening.size >= openingMax && this.#idle.length === 0) return;
       this.#waiting.delete(retry);
       retry();
     }
