@@ -77,10 +77,18 @@ export class Claim {
   ): Promise<IndexedAnswer<T> & { readonly askedAtMs: number }> {
     if (this.table.client.isClosing) return this.table.client.refuse();
     const calledAtMs = this.table.client.clock.passedMs();
-    const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
+    const hasDeadline = Number.isFinite(this.#deadlineMs);
+    const timeoutMs = hasDeadline ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
     const isPoll = this.#isAnswered;
-    const call = { timeoutMs, signal: this.signal, requestId: "", isPoll, overtakes: isPoll && this.hasLine };
+    const call = {
+      timeoutMs,
+      signal: this.signal,
+      requestId: "",
+      isPoll,
+      overtakes: isPoll && this.hasLine,
+      hasDefaultTimeout: !hasDeadline && timeoutMs === ordinaryCall.timeoutMs,
+    };
     const { answer, index, waitedMs } = await this.send<T>(command, details, call);
     this.#isAnswered = true;
     this.answerTimeoutMs = silenceMsMax;

@@ -23,7 +23,8 @@ export function watchMachine<T>(
   { from, signal, onProgress }: WatchOptions,
 ): AsyncIterable<T> {
   const filter = encodeQuestion(machine, encodeMapFilter(prefix));
-  const beginning = new WatchStart(client, from, signal);
+  // Only the stream and its loops hold `filter`.
+  const beginning = new WatchStart(client, from, signal, filter);
   const start = (): Pull<T> => {
     let next = 0;
     let asking: Pull<T> | undefined;

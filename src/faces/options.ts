@@ -62,7 +62,7 @@ export interface CheckedCall extends CheckedWait {
   readonly hasDefaultTimeout?: boolean;
   /** It is sent before the commands that wait in the client: a client's own writes must not cost it its lease, or its place in line. */
   readonly overtakes?: boolean;
-  /** It ends what the client holds, so a full queue takes it, up to twice its limit. */
+  /** It ends what the client holds, so a full queue takes it, up to twice its limit, and it does not wait for other handles. */
   readonly endsClaim?: true;
   /** A repeated request of a waiting call. The caller never sees its answer, so that must not move the start of its next watch. */
   readonly isPoll?: boolean;
@@ -175,7 +175,7 @@ export const undoingCall: CheckedCall = Object.freeze({
   endsClaim: true,
 });
 
-/** A task that never began has no writes to wait for. If its claim expired behind others, that would cost an attempt. */
+/** Work that never began has no writes to wait for. Behind others, its claim may expire: that costs an attempt, or leaves a doubt. */
 export const decliningCall: CheckedCall = Object.freeze({ ...undoingCall, overtakes: true });
 
 /** For a call of several requests: gives the options for the next one, which may wait only for the time that is left. */

@@ -116,7 +116,10 @@ export class TableClient<Row extends object = object> {
     });
   }
 
-  /** A command that only makes the machine notice the time, as part of a read. Like any read, it fails with `notDone`. */
+  /**
+   * A command that only makes the machine notice the time, as part of a read. Like any read, it fails with `notDone`. It does not
+   * overtake, because a caller may wait for the effect of writes that it has not awaited.
+   */
   async commandToRead<T>(
     name: string,
     argument: Json,

@@ -1,11 +1,14 @@
+import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { FakeClock } from "./test-clock.ts";
+import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { groupName, logIndex } from "../core/ids.ts";
 import { encodeAnswer } from "../state/index.ts";
 import { systemClock } from "../platform/clock.ts";
 import { WatchStart } from "./watch-start.ts";
 import { GroupClient } from "./group-client.ts";
+import { mapFace } from "./map-face.ts";
 import { retryDelayMs } from "./session/retransmitter.ts";
 import type { NowResult } from "../net/gateway.ts";
 import { GroupHub } from "../agent/group-hub.ts";
@@ -63,3 +66,22 @@ test.each(["request", "pause"])(
     expect([beginning.index, group.queries, released.mock.calls.length]).toEqual([undefined, [], 1]);
   },
 );
+
+test.each([
+  ["stops asking once its reader has dropped it", false],
+  ["goes on asking while its reader has it", true],
+])("a watch without a leader %s", async (_, isKept) => {
+  const { group, gateway } = restarted();
+  const clock = new FakeClock();
+  const client = new GroupClient({ gateway, proposer: "ann", clock });
+  const released = vi.spyOn(client.session, "release");
+  const readers = [mapFace(client, "map").watch("")[Symbol.asyncIterator]()];
+  if (!isKept) readers.pop();
+  await setImmediate();
+  collectGarbage();
+  group.queries.splice(0)[0]!.done({ kind: "refused", refusal: { kind: "notLeader" } });
+  clock.advance(retryDelayMs.backOffMax);
+  expect([readers.length, group.queries.length, released.mock.calls.length]).toEqual(
+    isKept ? [1, 1, 0] : [0, 0, 1],
+  );
+});

@@ -26,7 +26,13 @@ export class WatchStart {
   /** The client's `clusterChanges` when `index` was found. The reader may ask for its first item much later. */
   clusterChanges: number;
 
-  constructor(client: GroupClient, from: number | undefined, signal?: AbortSignal) {
+  /** `ofReader`: something that only the watch's reader holds. Once it is collected, we stop asking: an outage may last for long. */
+  constructor(
+    client: GroupClient,
+    from: number | undefined,
+    signal?: AbortSignal,
+    ofReader: object = client,
+  ) {
     this.#client = client;
     this.#signal = signal;
     this.clusterChanges = client.clusterChanges;
@@ -37,7 +43,7 @@ export class WatchStart {
     // Hold back this client's commands until we know the index, or the watch would miss them.
     client.session.hold();
     listenToAbort(signal, this);
-    this.#ask();
+    this.#ask(new WeakRef(ofReader));
   }
 
   aborted(): void {
@@ -56,14 +62,15 @@ export class WatchStart {
     return () => this.#waiting.delete(done);
   }
 
-  #ask(): void {
+  #ask(ofReader: WeakRef<object>): void {
     const { gateway, clock, lastSeen } = this.#client;
     this.#cancel = gateway.now((result) => {
       if (this.#signal?.aborted === true) return;
       if (this.#client.closedBecause !== undefined) return this.#end();
       if (result.kind === "lost") {
+        if (ofReader.deref() === undefined) return this.#end();
         this.#indexMax = Math.min(this.#indexMax, result.indexMax ?? this.#indexMax);
-        const retry = clock.after(this.#backOffMs, () => this.#ask());
+        const retry = clock.after(this.#backOffMs, () => this.#ask(ofReader));
         this.#cancel = () => retry.clear();
         this.#backOffMs = Math.min(this.#backOffMs * 2, retryDelayMs.backOffMax);
         return;

@@ -5,7 +5,7 @@ import { checkedJson, type GateHoldAnswer, type Json, type Plain } from "../../s
 import { asUnknownOutcome } from "../call.ts";
 import type { Claim } from "../claim.ts";
 import type { Lease } from "../leases/held-lease.ts";
-import { ordinaryCall, undoingCall, type CheckedCall } from "../options.ts";
+import { decliningCall, ordinaryCall, type CheckedCall } from "../options.ts";
 import { KeepAlive } from "../keep-alive.ts";
 import type { Details } from "../table-client.ts";
 
@@ -80,7 +80,7 @@ export class GateHold {
     } catch (error) {
       this.#keepAlive.end("is given up: its action failed");
       if (error instanceof NothingDone) {
-        const isWithdrawn = await this.#report("withdraw", {}, undoingCall).catch(() => false);
+        const isWithdrawn = await this.#report("withdraw", {}, decliningCall).catch(() => false);
         if (!isWithdrawn) unconfirmed.add(error);
         throw error;
       }

@@ -11,10 +11,17 @@ export class CommandQueue {
   #overtakenCount = 0;
   /** How many of the callers have left. */
   #left = 0;
+  /** How many of the commands end a claim. */
+  #endingCount = 0;
 
   /** The number of commands whose callers still wait. */
   get count(): number {
     return this.#overtaking.count + this.#items.count - this.#left;
+  }
+
+  /** A renewal or a release waits here, so no command before it should wait for other handles. */
+  get isUrgent(): boolean {
+    return this.#overtaking.count > 0 || this.#endingCount > 0;
   }
 
   get #front(): Queue<PendingCommand> {
@@ -24,6 +31,7 @@ export class CommandQueue {
 
   push(pending: PendingCommand): void {
     pending.place = "queue";
+    if (pending.endsClaim) this.#endingCount += 1;
     (pending.overtakes ? this.#overtaking : this.#items).push(pending);
   }
 
@@ -41,7 +49,7 @@ export class CommandQueue {
   }
 
   shift(): PendingCommand | undefined {
-    const next = this.peek() && this.#front.take();
+    const next = this.peek() && this.#take();
     this.#overtakenCount = next?.overtakes === true && this.#items.count > 0 ? this.#overtakenCount + 1 : 0;
     return next;
   }
@@ -50,10 +58,16 @@ export class CommandQueue {
     while (this.#front.count > 0) {
       const pending = this.#front.peek();
       if (!pending.settled) return pending;
-      this.#front.take();
+      this.#take();
       this.#left -= 1;
     }
     return undefined;
+  }
+
+  #take(): PendingCommand {
+    const pending = this.#front.take();
+    if (pending.endsClaim) this.#endingCount -= 1;
+    return pending;
   }
 
   /** Removes and returns all commands whose callers still wait. */
@@ -61,7 +75,7 @@ export class CommandQueue {
     const waiting = [...this.#overtaking.toArray(), ...this.#items.toArray()].filter((one) => !one.settled);
     this.#items = new Queue();
     this.#overtaking = new Queue();
-    this.#left = 0;
+    this.#left = this.#endingCount = 0;
     return waiting;
   }
 }

@@ -80,6 +80,7 @@ export class PendingCommand extends Waiter {
   isRepeat = false;
   /** See `CheckedCall`. */
   overtakes = false;
+  endsClaim = false;
   isPoll = false;
   outlivesTimeout = false;
   /** Undefined if its deadline is fixed. */
@@ -112,9 +113,10 @@ export class PendingCommand extends Waiter {
     this.signal = signal;
   }
 
-  copyFlags({ overtakes, isPoll, outlivesTimeout, gathered }: CheckedCall): void {
+  copyFlags({ overtakes, endsClaim, isPoll, outlivesTimeout, gathered }: CheckedCall): void {
     if (gathered !== undefined) [this.#resolve, this.#reject] = [gathered.resolve, gathered.reject];
     this.overtakes = overtakes === true;
+    this.endsClaim = endsClaim === true;
     this.isPoll = isPoll === true;
     this.outlivesTimeout = outlivesTimeout === true;
   }

@@ -20,12 +20,15 @@ export class SendBudget {
   #byteLength = 0;
   readonly #waiting = new Set<() => void>();
 
-  /** False: there is no room for the command, and `retry` is called when there is. Without `retry`, it is always admitted. */
-  admits(pending: PendingCommand, retry: (() => void) | undefined): boolean {
+  /**
+   * False: there is no room for the command, and `retry` is called when there is. An urgent one is admitted anyway. It then does not
+   * count, or a few busy holders would starve all other handles.
+   */
+  admits(pending: PendingCommand, isUrgent: boolean, retry: () => void): boolean {
     if (pending.byteLength < largeBytesMin) return true;
-    if (this.#byteLength >= unsettledBytesMax && retry !== undefined) {
-      this.#waiting.add(retry);
-      return false;
+    if (this.#byteLength >= unsettledBytesMax) {
+      if (!isUrgent) this.#waiting.add(retry);
+      return isUrgent;
     }
     this.#byteLength += pending.byteLength;
     pending.isCharged = true;

@@ -448,11 +448,9 @@ export class SessionClient implements CommandOwner {
     if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
     const batch: PendingCommand[] = [];
     const nowMs = this.#clock.nowMs();
-    // A holder must not wait for other handles: its release waits in `#queue`, behind its writes.
-    const retry = this.isPinned ? undefined : this.#flushNow;
     while (!this.#window.isFull) {
       const pending = this.#queue.peek();
-      if (pending === undefined || !this.#budget.admits(pending, retry)) break;
+      if (pending === undefined || !this.#budget.admits(pending, this.#queue.isUrgent, this.#flushNow)) break;
       this.#queue.shift();
       pending.enterSession(this.#session, this.#window.add(pending), nowMs);
       batch.push(pending);
