@@ -386,7 +386,7 @@ const declared = {
   // ── callers ──
   /** agent: A longer `timeoutMs` than a day is refused with `BAD_OPTION`. */
   callTimeoutMsMax: 86_400_000,
-  /** agent: Commands of one session that wait to be sent; most calls are one each. More: `OVERLOADED`. */
+  /** agent: Commands of one session that wait to be sent; most calls are one each. More: `OVERLOADED`, except for renewals and, up to twice as many, releases. */
   waitingCallsMax: 65_536,
   /** Answers kept for callers that had given up before they arrived, with at most `sessionAnswersBytesMax`. */
   lateAnswersMax: 1024,

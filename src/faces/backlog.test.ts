@@ -8,7 +8,6 @@ import { batchPartMin } from "../net/gateway.ts";
 import { areaParts } from "../state/areas.ts";
 import { gateParts, leaseParts, queueParts, TableMachine } from "../state/index.ts";
 import { gateFace } from "./gates/gate-face.ts";
-import { NothingDone } from "./gates/gate-hold.ts";
 import { areaFace } from "./leases/area-face.ts";
 import { leaseFace } from "./leases/lease-face.ts";
 import { ordinaryCall } from "./options.ts";
@@ -117,22 +116,6 @@ it("S25: a task that its caller never saw is declined before its claim expires",
   void (task as HeldTask<string>).decline();
   await small.pass(2200);
   expect(await during(100, bob.queues.claim("mail"))).toMatchObject({ attempt: 1 });
-});
-
-it("a gate whose action did nothing does not go into doubt", async () => {
-  const { small, during, ann, bob, keepBacklog } = await world();
-  const action = (): void => {
-    keepBacklog(2400);
-    throw new NothingDone();
-  };
-  ann.gates.once("pay", 1, action, short).catch(() => {});
-  await small.pass(2200);
-  expect(
-    await during(
-      100,
-      bob.gates.once("pay", 1, () => "paid"),
-    ),
-  ).toMatchObject({ kind: "ran" });
 });
 
 it("without a timeout, a gate waits for the backlog as long as a write does", async () => {

@@ -12,6 +12,7 @@ import { checkTtlMs } from "./keep-alive.ts";
 import {
   checkSignal,
   checkTimeoutMs,
+  endingCall,
   optional,
   ordinaryCall,
   undoingCall,
@@ -150,7 +151,7 @@ export class Claim {
       return reply;
     } catch (error) {
       // Resend without end only if the claim may have been granted. Otherwise these commands would pile up during an outage.
-      const call = hasUnknownOutcome(error) ? undoingCall : ordinaryCall;
+      const call = hasUnknownOutcome(error) ? undoingCall : endingCall;
       if (client.closedBecause === undefined) await client.waitBriefly(this.giveUp(command, call));
       throw asNotDone(error);
     } finally {

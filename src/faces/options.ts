@@ -60,9 +60,9 @@ export interface CheckedCall extends CheckedWait {
   readonly isFirst?: true;
   /** The caller gave no timeout; see `backlog-timeout.ts`. */
   readonly hasDefaultTimeout?: boolean;
-  /** It is sent before the commands that wait in the client: a client's own writes must not cost it its lease, or its place in line. */
+  /** It is sent before the commands that wait in the client, however many they are: a client's own writes must not cost it its lease, or its place in line. */
   readonly overtakes?: boolean;
-  /** It ends what the client holds, so a full queue takes it, up to twice its limit, and it does not wait for other handles. */
+  /** It ends a claim. So it may fill the client's queue to twice its limit, and does not wait for other handles. */
   readonly endsClaim?: true;
   /** A repeated request of a waiting call. The caller never sees its answer, so that must not move the start of its next watch. */
   readonly isPoll?: boolean;
@@ -165,17 +165,16 @@ export const ordinaryCall: CheckedCall = Object.freeze({
   hasDefaultTimeout: true,
 });
 
+/** For a command that ends a claim, held or waiting. */
+export const endingCall: CheckedCall = Object.freeze({ ...ordinaryCall, endsClaim: true });
+
 /**
  * For a command that gives up a claim. It is resent until it is applied, because the claim may still be granted after a long
  * outage.
  */
-export const undoingCall: CheckedCall = Object.freeze({
-  ...ordinaryCall,
-  outlivesTimeout: true,
-  endsClaim: true,
-});
+export const undoingCall: CheckedCall = Object.freeze({ ...endingCall, outlivesTimeout: true });
 
-/** Work that never began has no writes to wait for. Behind others, its claim may expire: that costs an attempt, or leaves a doubt. */
+/** A task that never began has no writes to wait for. If its claim expired behind others, that would cost an attempt. */
 export const decliningCall: CheckedCall = Object.freeze({ ...undoingCall, overtakes: true });
 
 /** For a call of several requests: gives the options for the next one, which may wait only for the time that is left. */

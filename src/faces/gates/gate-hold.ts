@@ -5,7 +5,7 @@ import { checkedJson, type GateHoldAnswer, type Json, type Plain } from "../../s
 import { asUnknownOutcome } from "../call.ts";
 import type { Claim } from "../claim.ts";
 import type { Lease } from "../leases/held-lease.ts";
-import { decliningCall, ordinaryCall, type CheckedCall } from "../options.ts";
+import { endingCall, undoingCall, type CheckedCall } from "../options.ts";
 import { KeepAlive } from "../keep-alive.ts";
 import type { Details } from "../table-client.ts";
 
@@ -24,7 +24,7 @@ interface Ran<R> {
 }
 
 /** A long timeout for storing the receipt, because the action has run. */
-const finishingCall: CheckedCall = Object.freeze({ ...ordinaryCall, timeoutMs: 60_000, endsClaim: true });
+const finishingCall: CheckedCall = Object.freeze({ ...endingCall, timeoutMs: 60_000 });
 /** Keeps the reason short enough for the limit on names. */
 const becauseCharactersMax = 80;
 
@@ -80,7 +80,8 @@ export class GateHold {
     } catch (error) {
       this.#keepAlive.end("is given up: its action failed");
       if (error instanceof NothingDone) {
-        const isWithdrawn = await this.#report("withdraw", {}, decliningCall).catch(() => false);
+        // It does not overtake: the next run must not begin before this one's writes.
+        const isWithdrawn = await this.#report("withdraw", {}, undoingCall).catch(() => false);
         if (!isWithdrawn) unconfirmed.add(error);
         throw error;
       }
@@ -97,7 +98,7 @@ export class GateHold {
   async #reportDoubt(error: unknown): Promise<void> {
     const because = storedReason(thrownMessage(error));
     // If this does not arrive, the gate goes into doubt when the claim expires.
-    await this.#report("doubt", { because }, ordinaryCall).catch(() => {});
+    await this.#report("doubt", { because }, endingCall).catch(() => {});
   }
 
   /** Stores the receipt. The action has run, so every failure to store it must be reported. */

@@ -61,8 +61,8 @@ export interface BusyLease {
 export interface LeaseFace {
   /**
    * Waits in line until it holds the lease. Without `timeoutMs` it waits as long as needed, but rejects if no agent
-   * answers for a minute. With `timeoutMs` it rejects with `TIMEOUT` after that time, and has then left the line. Leaving
-   * takes up to a second more if the group is slow.
+   * answers for a minute. With `timeoutMs` it rejects with `TIMEOUT` after that time, and leaves the line. It waits up to a
+   * second more for the group to confirm that.
    */
   acquire(name: string, options?: LeaseOptions): Promise<Lease>;
   /** Takes the lease if it is free. Does not wait for other holders. */

@@ -8,6 +8,7 @@ import {
   checker,
   checkWhole,
   decliningCall,
+  endingCall,
   ordinaryCall,
   undoingCall,
   type CheckedCall,
@@ -202,7 +203,7 @@ export class HeldTask<V extends Json> implements Task<V> {
     // The task is still renewed while we wait, so wait at least as long as we hold it.
     const timeoutMs = Math.max(ordinaryCall.timeoutMs, this.#keepAlive.remainingMs);
     try {
-      const call = { ...ordinaryCall, timeoutMs, requestId: this.#requestId, endsClaim: true } as const;
+      const call = { ...endingCall, timeoutMs, requestId: this.#requestId };
       const isDone = await this.#send("acknowledge", {}, call);
       this.#keepAlive.end(isDone ? "is done" : "was handed out again");
       return isDone;

@@ -11,6 +11,7 @@ import {
   type Checks,
   checkSignal,
   checkTimeoutMs,
+  endingCall,
   ordinaryCall,
 } from "../options.ts";
 import { listenToAbort, stopListeningToAbort } from "../../platform/signals.ts";
@@ -173,7 +174,7 @@ export class TaskClaim<V extends Json> {
     const { name, worker, takesOne } = this.#argument;
     // If this fails, the place in line expires soon.
     const leave = async (): Promise<unknown> =>
-      this.#table.commandWithClaim("leave", { name, worker, takesOne }, ordinaryCall).catch(ignore);
+      this.#table.commandWithClaim("leave", { name, worker, takesOne }, endingCall).catch(ignore);
     try {
       // A stalled agent may read a worker's claim only after its process has ended. A `leave` right behind it returns the task (S25).
       // Other callers may claim in a loop: each of those claims would get the task, and fill the session with answers.

@@ -23,11 +23,15 @@ describe("the command queue", () => {
     expect(line.count).toBe(0);
   });
 
-  test("lets renewals overtake, but not for ever", () => {
+  test.each([
+    ["an older command, but not for ever", 1, 256],
+    ["every command that may be newer", 0, 300],
+  ])("lets renewals go before %s", (_, calledAtMs, position) => {
     const [line, ordinary] = [new CommandQueue(), pending()];
     line.push(ordinary);
-    for (let count = 0; count < 300; count++) line.push(Object.assign(pending(), { overtakes: true }));
-    expect(Array.from({ length: 301 }, () => line.shift()).indexOf(ordinary)).toBe(256);
+    for (let count = 0; count < 300; count++)
+      line.push(Object.assign(pending(), { overtakes: true, calledAtMs }));
+    expect(Array.from({ length: 301 }, () => line.shift()).indexOf(ordinary)).toBe(position);
   });
 
   test("keeps no command once the last caller has left", () => {

@@ -4,7 +4,7 @@ import type { PendingCommand } from "./pending-command.ts";
 /** Renewals must not starve the acknowledgements and releases that would end them. */
 const overtakesInRowMax = 256;
 
-/** Commands that wait for a place in the session's window, in FIFO order. Renewals go first. Skips commands whose callers have left. */
+/** Commands that wait for a place in the session's window, in FIFO order. Those that overtake, such as renewals, go first. Skips commands whose callers have left. */
 export class CommandQueue {
   #items = new Queue<PendingCommand>();
   #overtaking = new Queue<PendingCommand>();
@@ -19,14 +19,18 @@ export class CommandQueue {
     return this.#overtaking.count + this.#items.count - this.#left;
   }
 
-  /** A renewal or a release waits here, so no command before it should wait for other handles. */
+  /** A command that overtakes or ends a claim waits here, so no command before it should wait for other handles. */
   get isUrgent(): boolean {
     return this.#overtaking.count > 0 || this.#endingCount > 0;
   }
 
   get #front(): Queue<PendingCommand> {
-    const yields = this.#overtakenCount >= overtakesInRowMax && this.#items.count > 0;
-    return this.#overtaking.count > 0 && !yields ? this.#overtaking : this.#items;
+    if (this.#overtaking.count === 0) return this.#items;
+    if (this.#overtakenCount < overtakesInRowMax || this.#items.count === 0) return this.#overtaking;
+    // We yield only to an older command: a release must not pass the last request of its claim.
+    return this.#items.peek().calledAtMs < this.#overtaking.peek().calledAtMs
+      ? this.#items
+      : this.#overtaking;
   }
 
   push(pending: PendingCommand): void {

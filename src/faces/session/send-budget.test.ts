@@ -54,6 +54,7 @@ test("renewals do not wait for other handles, even when they let a large command
   for (let count = 0; count < 5; count++) void run(busy, large);
   busy.clock.tick();
   void run(holder, large);
+  holder.clock.advance(1);
   const renewal = { ...ordinaryCall, overtakes: true };
   for (let count = 0; count < 300; count++) void holder.session.run(small, Uint8Array.of(1), renewal);
   holder.clock.tick();

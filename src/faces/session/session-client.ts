@@ -1,6 +1,6 @@
 /**
- * One client's session with one group. Every command is applied exactly once, in the order of the calls, whatever is
- * lost, repeated or interrupted on the way to the group's log.
+ * One client's session with one group. Every command is applied exactly once, in the order of the calls (unless it
+ * `overtakes`), whatever is lost, repeated or interrupted on the way to the group's log.
  *
  * Each command carries (session, sequence) in its header and is sent again until its answer is known. The replicated
  * session table answers a repeat with the first answer, and applies n only after n−1 (Ongaro, "Consensus: Bridging
@@ -337,7 +337,7 @@ export class SessionClient implements CommandOwner {
     this.#heardMs = this.#clock.nowMs();
     if (pending.isCharged) this.#budget.answeredMs = this.#heardMs;
     this.#budget.release(pending, this.#clock);
-    // The caller does not see renewals and polls, so they must not move the start of its next watch.
+    // The caller does not see renewals, polls and declines, so they must not move the start of its next watch.
     if (answer.kind === "answered" && !pending.overtakes && !pending.isPoll)
       this.#lastSeen.wrote(answer.index, this.#heardMs);
     if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
