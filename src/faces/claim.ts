@@ -49,8 +49,6 @@ export class Claim {
   /** Infinity without a `timeoutMs`. */
   readonly #deadlineMs: number;
   #isAnswered = false;
-  /** Timeout of each request, if the call has no `timeoutMs`. */
-  answerTimeoutMs: number = ordinaryCall.timeoutMs;
   /** Its repeated requests keep a place in line, so they overtake. Those for a gate must not: one may follow a `withdraw` that still waits. */
   hasLine = false;
 
@@ -78,10 +76,12 @@ export class Claim {
   ): Promise<IndexedAnswer<T> & { readonly askedAtMs: number }> {
     if (this.table.client.isClosing) return this.table.client.refuse();
     const calledAtMs = this.table.client.clock.passedMs();
-    const hasDeadline = Number.isFinite(this.#deadlineMs);
-    const timeoutMs = hasDeadline ? this.leftMs : this.answerTimeoutMs;
-    if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
     const isPoll = this.#isAnswered;
+    const hasDeadline = Number.isFinite(this.#deadlineMs);
+    // A call that is meant to wait outlasts a short outage.
+    const answerTimeoutMs = isPoll || this.hasLine ? silenceMsMax : ordinaryCall.timeoutMs;
+    const timeoutMs = hasDeadline ? this.leftMs : answerTimeoutMs;
+    if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
     const call = {
       timeoutMs,
       signal: this.signal,
@@ -92,7 +92,6 @@ export class Claim {
     };
     const { answer, index, waitedMs } = await this.send<T>(command, details, call);
     this.#isAnswered = true;
-    this.answerTimeoutMs = silenceMsMax;
     return { answer, index, askedAtMs: calledAtMs + waitedMs };
   }
 

@@ -6,7 +6,6 @@ import { limits } from "../../core/limits.ts";
 import { overlap, plainArea } from "../../state/area-names.ts";
 import { type AreaAnswer, type AreaBlock, type AreaHolder, areaTopic } from "../../state/areas.ts";
 import type { ReleaseAnswer } from "../../state/index.ts";
-import { silenceMsMax } from "../call.ts";
 import { Claim, claimChecks } from "../claim.ts";
 import type { GroupClient } from "../group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
@@ -149,7 +148,6 @@ async function take(
   const { intent, shared, ...checked } = checkAreaOptions(options);
   const claim = new Claim(table, areas[0]!, checked);
   claim.hasLine = waitMs > 0;
-  if (claim.hasLine) claim.answerTimeoutMs = silenceMsMax;
   const wanted = { areas, intent, shared, ttlMs: claim.ttlMs, waitMs };
   let busy: BusyArea | undefined;
   const ask = async (): Promise<Reply> => {

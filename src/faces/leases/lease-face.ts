@@ -10,7 +10,7 @@ import {
   leaseTopic,
   type ReleaseAnswer,
 } from "../../state/index.ts";
-import { hasUnknownOutcome, rejection, silenceMsMax } from "../call.ts";
+import { hasUnknownOutcome, rejection } from "../call.ts";
 import { Claim, claimChecks } from "../claim.ts";
 import type { GroupClient } from "../group-client.ts";
 import { clockTickMs } from "../keep-alive.ts";
@@ -159,7 +159,6 @@ class Acquisition {
 
   /** `lines`: the waiting callers of all handles, by lease name. */
   wait(lines: Map<string, LeaseLine>): Promise<Lease> {
-    this.#claim.answerTimeoutMs = silenceMsMax;
     this.#claim.hasLine = true;
     return this.#claim.giveUpUnlessAnswered("release", () => this.#wait(lines));
   }
