@@ -66,6 +66,15 @@ describe("the stored facts about groups", () => {
     },
   );
 
+  test("forget a finished repair, even if no file can be written", () => {
+    const folder = temporaryFolder();
+    const { repairs } = new GroupMemory(folder);
+    repairs.note(main, "voter");
+    mkdirSync(join(folder, "repairs.json.new"));
+    repairs.note(main, undefined);
+    expect(new GroupMemory(folder).repairs.partIn(main)).toBeUndefined();
+  });
+
   test("pitfall 26: R5: refuse a start after a loss of acknowledged entries, until an operator chooses this history", () => {
     const folder = temporaryFolder();
     new GroupMemory(folder).noteLoss("The journal ends too early.");
