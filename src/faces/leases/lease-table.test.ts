@@ -157,6 +157,16 @@ describe("many callers of one tick", () => {
     expect(await during(100, bob.leases.list())).toEqual([]);
   });
 
+  it("don't ask again behind their releases, if the group refuses the shared command of a closing client", async () => {
+    const { during, ann, bob } = await world(1, 2);
+    const asked = ann.acquireAll(() => ({ ttlMs: 60_000 })).catch((error: unknown) => error);
+    // As with a role that forbids one of the names: the group takes the other releases.
+    ann.client.session.tick.hasCalls = () => false;
+    await during(1000, ann.client.closeGracefully());
+    expect(await asked).toMatchObject({ code: "CLOSED", outcome: "notDone" });
+    expect(await during(100, bob.leases.list())).toEqual([]);
+  });
+
   it("S20: get one lease in the order of their calls, among calls for others", async () => {
     const { during, ann } = await world();
     const order: number[] = [];

@@ -6,6 +6,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { Json } from "../../state/index.ts";
 import { fullAnswer, type ShortAnswer } from "../../state/several-leases.ts";
+import { closedError } from "../call.ts";
 import type { CheckedCall, GatheredCalls } from "../options.ts";
 import { type CommandAnswer, TableClient } from "../table-client.ts";
 
@@ -95,7 +96,11 @@ export class LeaseTable<Row extends object> extends TableClient<Row> {
   #failed(requests: readonly Request[], error: unknown): void {
     if (error instanceof QuorateError && (error.code === "DENIED" || error.code === "REJECTED")) {
       this.#sharing = "off";
-      this.client.clock.soon(() => this.#sendEach(requests));
+      this.client.clock.soon(() => {
+        // A closing client has sent its releases already, so nothing would end a later grant.
+        if (!this.client.isClosing || requests[0]!.command === "release") this.#sendEach(requests);
+        else for (const { reject } of requests) reject(closedError());
+      });
     } else for (const { reject } of requests) reject(error);
   }
 
