@@ -30,25 +30,33 @@ type Place = Pick<AreaRequest, "turn" | "holder">;
 
 export class AreaLine {
   readonly #requests: readonly AreaRequest[];
+  /** Empty if none waits. */
+  readonly #byTurn = new Map<number, AreaRequest>();
   /** By the turn of each waiting request: the held requests that block it, and the earlier ones that it queues behind. */
   readonly #blockers = new Map<number, Place[]>();
   /** Holder → those that it waits for. */
   readonly #waitsFor = new Map<string, Set<string>>();
-  /** By the turn of each waiting request: the positions of all that it conflicts with. */
-  readonly #conflicts = new Map<number, readonly number[]>();
+  /** By the turn of each waiting request: all that it conflicts with, sorted by turn. */
+  readonly #conflicts = new Map<number, readonly AreaRequest[]>();
 
-  /** `requests` must be sorted by turn. `before`: the line of the same requests before a grant, which spares comparing their areas again. */
+  /**
+   * `requests` must be sorted by turn. `before`: an earlier line of the same state. A request's areas never change, so we compare only
+   * those that are new since then.
+   */
   constructor(requests: readonly AreaRequest[], before?: AreaLine) {
     this.#requests = requests;
     const waiting = requests.filter(({ token }) => token === 0);
-    const rivalsOf = ({ turn }: Place): AreaRequest[] =>
-      this.#conflicts.get(turn)!.map((at) => requests[at]!);
+    if (waiting.length === 0) return;
+    const byTurn = this.#byTurn;
+    for (const request of requests) byTurn.set(request.turn, request);
+    const added = requests.filter(({ turn }) => before === undefined || !before.#byTurn.has(turn));
+    const rivalsOf = ({ turn }: Place): readonly AreaRequest[] => this.#conflicts.get(turn)!;
     for (const request of waiting) {
       const known = before && before.#conflicts.get(request.turn);
-      this.#conflicts.set(
-        request.turn,
-        known ?? [...requests.keys()].filter((at) => conflict(request, requests[at]!)),
-      );
+      this.#conflicts.set(request.turn, [
+        ...(known ?? []).flatMap(({ turn }) => byTurn.get(turn) ?? []),
+        ...(known ? added : requests).filter((other) => conflict(request, other)),
+      ]);
       this.#blockers.set(request.turn, []);
       for (const other of rivalsOf(request)) if (other.token > 0) this.#add(request, other);
     }

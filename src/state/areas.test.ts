@@ -227,6 +227,17 @@ it("a release that lets many in compares their areas once, not after each grant"
   expect(areas.held).toHaveLength(40);
 });
 
+it("compares only a new request with those that wait", () => {
+  const areas = new Areas();
+  for (let at = 0; at < 40; at++) for (const holder of ["ann", "bob"]) areas.take(holder, `src/${at}`);
+  using compare = vi.spyOn(String.prototype, "startsWith");
+  areas.take("cyd", "docs");
+  areas.leave("cyd", "docs");
+  const compared = compare.mock.calls.filter(([outer]) => /^(src|docs)/.test(outer));
+  // Both ways: the new one with all 80, and twice each of the 40 waiters with the new one.
+  expect(compared).toHaveLength(2 * (80 + 2 * 40));
+});
+
 describe("random clients", () => {
   const step = fc.record({
     holder: fc.constantFrom("ann", "bob", "cyd", "dee"),
@@ -238,6 +249,23 @@ describe("random clients", () => {
   });
   const clash = (one: string, other: string): boolean =>
     one.split(" ").some((a) => other.split(" ").some((b) => a.startsWith(b) || b.startsWith(a)));
+
+  it("get the same answers from an agent that has just restarted, and so has no earlier line", async () => {
+    await fc.assert(
+      fc.property(fc.array(step, { maxLength: 50, size: "max" }), (steps) => {
+        const [running, restarted] = [new Areas(), new Areas()];
+        for (const { holder, wanted, does, passedMs } of steps) {
+          const play = (areas: Areas): unknown => {
+            areas.timeMs += passedMs / 2;
+            return [does === "leave" ? areas.leave(holder, wanted) : areas.take(holder, wanted), areas.all];
+          };
+          restarted.restore();
+          deepEqual(play(running), play(restarted));
+        }
+      }),
+      { numRuns: playsAllSeeds ? 200 : 40 },
+    );
+  });
 
   it("pitfall 11: S40, S42: never rely on overlapping areas together, and all get through once each releases what it got", async () => {
     await fc.assert(

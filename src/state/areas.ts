@@ -90,7 +90,7 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
     requests = [...requests, own];
   }
   // A new request may be turned down, so its line must not replace the cached one.
-  const line = own === asked ? new AreaLine(requests) : lineOf(table, requests);
+  const line = own === asked ? new AreaLine(requests, lines.get(table)) : lineOf(table, requests);
   const blockers = line.blockersOf(own);
   if (blockers.length === 0) {
     const held = own.token > 0 ? own : grant(table, { ...own, until: context.now + ttlMs }, context);
@@ -157,10 +157,9 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
       table.notify(areaTopic(request.claim), { ...holderOf(request, context), ended: true });
     return false;
   });
-  let line: AreaLine | undefined;
   for (;;) {
-    line = lineOf(table, requests, line);
-    const next = requests.find((request) => request.token === 0 && line!.blockersOf(request).length === 0);
+    const line = lineOf(table, requests);
+    const next = requests.find((request) => request.token === 0 && line.blockersOf(request).length === 0);
     if (next === undefined) return requests;
     // It keeps its deadline as a waiter. If it is alive, it is notified and renews before then.
     const granted = grant(table, next, context);
@@ -170,9 +169,10 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
 
 const lines = new WeakMap<Table, AreaLine>();
 
-/** Cached: a new line compares each waiter with all other requests, and most commands only renew one. */
-function lineOf(table: Table, requests: readonly AreaRequest[], before?: AreaLine): AreaLine {
-  if (lines.get(table)?.isOf(requests) !== true) lines.set(table, new AreaLine(requests, before));
+/** Cached, because most commands only renew a request. */
+function lineOf(table: Table, requests: readonly AreaRequest[]): AreaLine {
+  const before = lines.get(table);
+  if (before?.isOf(requests) !== true) lines.set(table, new AreaLine(requests, before));
   return lines.get(table)!;
 }
 
