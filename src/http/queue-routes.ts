@@ -185,7 +185,14 @@ export const queueRoutes: readonly Route[] = [
       const worker = takesOne ? randomUUID() : (query.claim ?? digestOf(key));
       const ttlMs = query.ttl;
       const waitMs = query.wait ?? 0;
-      const argument = { name, worker, takesOne, ttlMs, waitMs: Math.min(waitMs, waiterTtlMs) };
+      const argument = {
+        name,
+        worker,
+        takesOne,
+        inTurns: true,
+        ttlMs,
+        waitMs: Math.min(waitMs, waiterTtlMs),
+      };
       let answer: ClaimAnswer | undefined;
       try {
         answer = await askUntil(

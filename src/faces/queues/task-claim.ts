@@ -55,6 +55,7 @@ export class TaskClaim<V extends Json> {
     readonly name: string;
     readonly worker: string;
     readonly takesOne: true;
+    readonly inTurns: true;
     readonly ttlMs: number;
     readonly waitMs: number;
   };
@@ -71,6 +72,7 @@ export class TaskClaim<V extends Json> {
       name: table.named(queue),
       worker: client.newRequestId(),
       takesOne: true,
+      inTurns: true,
       ttlMs,
       waitMs: Math.ceil(Math.min(timeoutMs, waitMsMax)),
     };
