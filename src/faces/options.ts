@@ -170,7 +170,7 @@ export const endingCall: CheckedCall = Object.freeze({ ...ordinaryCall, endsClai
 
 /**
  * For a command that gives up a claim. It is resent until it is applied, because the claim may still be granted after a long
- * outage.
+ * outage. It ends with its session: in a new one, a repeated `withdraw` could free a gate that runs again.
  */
 export const undoingCall: CheckedCall = Object.freeze({ ...endingCall, outlivesTimeout: true });
 
