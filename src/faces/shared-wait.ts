@@ -1,6 +1,6 @@
 /**
- * The callers of one host that wait for the same event, such as the end of a gate's action. They share one watch, and take turns
- * to poll, so that the state machine notices the time. All ask again when the wait may be over for all of them.
+ * The callers of one host that wait for the same event, such as the end of a gate's action. They share one watch, and the ticks by
+ * which the state machine notices the time. One polls when the event is due. All ask again when the wait may be over for all of them.
  */
 import type { Cancel } from "../net/gateway.ts";
 import type { FaceClock } from "../platform/face-clock.ts";
@@ -10,6 +10,10 @@ import { clockTickMs } from "./keep-alive.ts";
 import { PollTimer } from "./poll-timer.ts";
 import type { Attempt } from "./session/attempts.ts";
 import type { IndexedAnswer, TableClient, TableNews } from "./table-client.ts";
+
+/** Polls are rare because they can be costly: a look at a motion reads all of its ballots. */
+const pollMsMax = 10_000;
+const tickCall = { timeoutMs: clockTickMs, signal: undefined, requestId: "", isPoll: true };
 
 /** Whether news, or a final answer, lets only one caller go on. If all asked again each time, n callers would send n²/2 commands. */
 type IsForOne = (event: unknown) => boolean;
@@ -43,7 +47,7 @@ export async function askInTurns<Sent extends IndexedAnswer<unknown>>(
       const wait = (attempt: Turn): Cancel => {
         attempt.whenLate = () => unansweredError("TIMEOUT", "notDone");
         siblings.waits.set(key, shared);
-        return shared.add(attempt, table, Math.min(dueMs, clockTickMs));
+        return shared.add(attempt, table, Math.min(dueMs, pollMsMax));
       };
       if ((await questions.attempt(wait, { timeoutMs: claim.leftMs, signal })) === "poll")
         othersToWake = shared;
@@ -67,6 +71,7 @@ export class SharedWait {
   readonly #waiting = new Map<Turn, TableClient>();
   #stopWatching: Cancel | undefined;
   readonly #timer = new PollTimer(() => this.#poll());
+  readonly #ticker = new PollTimer(() => this.#tick());
   #isPolling = false;
 
   constructor(clock: FaceClock, topic: string, after: number, isForOne: IsForOne, onEmpty: () => void) {
@@ -81,12 +86,15 @@ export class SharedWait {
   add(turn: Turn, table: TableClient, pollMs: number): Cancel {
     this.#waiting.set(turn, table);
     this.#stopWatching ??= this.#watch(table);
+    if (this.#isPolling) this.#timer.clear();
     this.#isPolling = false;
     this.#timer.fireWithin(this.#clock, pollMs);
+    this.#ticker.fireWithin(this.#clock, clockTickMs);
     return () => {
       this.#waiting.delete(turn);
       if (this.#waiting.size > 0) return;
       this.#timer.clear();
+      this.#ticker.clear();
       this.#stopWatching?.();
       this.#onEmpty();
     };
@@ -100,16 +108,29 @@ export class SharedWait {
     const heard = (all: readonly TableNews<unknown>[]): void =>
       all.every(({ news }) => this.#isForOne(news)) ? this.#wakeFirst() : this.wakeAll();
     return table.follow(this.#topic, this.after, heard, (error) => {
-      const newest = [...this.#waiting.values()].at(-1)!;
-      // If only that handle has closed, continue through the newest caller's, which likely stays longest.
+      const newest = this.#newest();
+      // If only that handle has closed, continue through another one.
       if (error.code === "CLOSED" && newest !== table) this.#stopWatching = this.#watch(newest);
       else if (error.code === "DENIED") for (const turn of this.#waiting.keys()) turn.fail(error);
       else this.wakeAll();
     });
   }
 
+  /** The handle that likely stays open longest. */
+  #newest(): TableClient {
+    return [...this.#waiting.values()].at(-1)!;
+  }
+
+  #tick(): void {
+    this.#ticker.fireWithin(this.#clock, clockTickMs);
+    // The group may be down, and each caller must find that out.
+    this.#newest()
+      .command("tick", {}, tickCall)
+      .catch(() => this.wakeAll());
+  }
+
   #poll(): void {
-    // The last poll has no answer yet. The group may be down, and each caller must find that out.
+    // The last poll has no answer yet.
     if (this.#isPolling) return this.wakeAll();
     this.#isPolling = true;
     this.#timer.fireWithin(this.#clock, clockTickMs);

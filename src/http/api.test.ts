@@ -5,6 +5,7 @@ import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { GroupHub } from "../agent/group-hub.ts";
 import type { LoggedCommand } from "../faces/history.ts";
 import { clockTickMs } from "../faces/keep-alive.ts";
+import { SharedWait } from "../faces/shared-wait.ts";
 import { TableClient } from "../faces/table-client.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 import { rawRequest } from "./test-raw-request.ts";
@@ -110,23 +111,25 @@ test("a client that waits under an Idempotency-Key gets the outcome of a motion"
 test("a client that waits for a motion does not get the outcome of another question", async () => {
   const [path, motion] = ["/v1/motions/twice", { choices: ["yes", "no"], voters: ["ann"] }];
   await agent.ask("PUT", path, { ...motion, question: "Go?" });
-  using waits = vi.spyOn(TableClient.prototype, "waitForNews");
-  waits.mockImplementationOnce(async () => {
+  using looks = vi.spyOn(TableClient.prototype, "commandToRead");
+  looks.mockImplementationOnce(async function (this: TableClient, ...given) {
+    const first = await this.commandToRead(...given);
     await agent.ask("POST", `${path}/close`);
     await agent.ask("DELETE", path);
     await agent.ask("PUT", path, { ...motion, question: "Stay?" });
     await agent.ask("POST", `${path}/cast?as=ann`, { ballot: { choice: "yes" } });
+    return first;
   });
   expect(await agent.ask("GET", `${path}/outcome?wait=1min`)).toMatchObject({ status: 404 });
 });
 
 test("a client that waits for a motion looks again at its deadline", async () => {
-  using waits = vi.spyOn(TableClient.prototype, "waitForNews");
+  using waits = vi.spyOn(SharedWait.prototype, "add");
   const motion = { question: "Go?", choices: ["yes", "no"], voters: ["ann"], closesInMs: 100 };
   await agent.ask("PUT", "/v1/motions/soon", motion);
   const answer = await agent.ask("GET", "/v1/motions/soon/outcome?wait=10s");
   expect(answer).toMatchObject({ outcome: { kind: "undecided" } });
-  expect(waits.mock.calls.filter((call) => call[2].timeoutMs >= clockTickMs)).toEqual([]);
+  expect(waits.mock.calls.filter((call) => call[2] >= clockTickMs)).toEqual([]);
 });
 
 test.each(["if-match", "if-none-match"])(

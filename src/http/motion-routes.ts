@@ -1,6 +1,9 @@
 /** Motions: questions that people and programs decide by vote. */
 import * as v from "valibot";
 
+import type { QuorateError } from "../core/errors.ts";
+import { Claim } from "../faces/claim.ts";
+import { askInTurns } from "../faces/shared-wait.ts";
 import {
   atOneMotion,
   type ChoiceMotion,
@@ -9,7 +12,7 @@ import {
   type NumberMotion,
 } from "../faces/votes/motion-face.ts";
 import { motionTopic, type MotionState } from "../state/index.ts";
-import { askUntil, checkedCall } from "./claims.ts";
+import { checkedCall } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { flag, optional, reading, timeOrNone, waiting, withDefault } from "./query.ts";
@@ -152,17 +155,20 @@ export const motionRoutes: readonly Route[] = [
     run: async (request) => {
       const table = request.group().motions;
       const name = table.named(request.path.name);
-      const found = await askUntil(
-        table,
-        motionTopic(name, "closed"),
-        atOneMotion(
-          async () => table.commandToRead<MotionState | null>("look", { name }, checkedCall(request)),
-          () => new HttpError("NOT_FOUND", `The motion ${name} was deleted during this wait.`, forgetLater),
-        ),
-        msUntilClosed,
-        request.query.wait ?? 0,
-        request.signal,
+      const look = atOneMotion(
+        async () =>
+          table.commandToRead<MotionState | null>("look", { name, ballots: false }, checkedCall(request)),
+        () => new HttpError("NOT_FOUND", `The motion ${name} was deleted during this wait.`, forgetLater),
       );
+      const { wait = 0 } = request.query;
+      const claim = new Claim(table, name, { ttlMs: 0, timeoutMs: wait, signal: request.signal });
+      const asking =
+        wait === 0 ? look() : askInTurns(claim, motionTopic(name, "closed"), look, msUntilClosed);
+      const { answer: found } = await asking.catch(async (error: QuorateError) => {
+        // After the wait, we answer with what a last look shows.
+        if (wait === 0 || claim.leftMs > 0 || error.code !== "TIMEOUT") throw error;
+        return look();
+      });
       if (found === null) throw noMotion(name);
       return { name, outcome: found.outcome ?? null };
     },

@@ -94,7 +94,7 @@ function list(table: Table, fields: Fields, clock: TableClock): Json {
     if (row.isClosed && fields.value("open") === true) continue;
     if (row.isClosed && "rule" in about && about.rule === "schulze")
       steps += about.choices.length ** 2 * (about.choices.length + value.ballots.length);
-    motions.push(stateOf(key, row, clock));
+    motions.push(stateOf(key, row, clock, "whole"));
   }
   return { motions, ...next };
 }
@@ -178,11 +178,16 @@ function close(table: Table, fields: Fields, context: TableContext): Json {
   return true;
 }
 
-/** Returns the state. As a command it advances the time, and its index tells a waiting client where to watch from. */
+/**
+ * Returns the state. As a command it advances the time, and its index tells a waiting client where to watch from. That client asks for
+ * no `ballots`, because all voters may wait.
+ */
 function look(table: Table, fields: Fields, clock: TableClock): Json {
   const name = fields.name("name");
   const row = find(table, name, clock);
-  return row === undefined ? null : stateOf(name, row, clock);
+  return row === undefined
+    ? null
+    : stateOf(name, row, clock, fields.value("ballots") === false ? "brief" : "whole");
 }
 
 /** Deletes a closed motion. Its name may then be used for another one. */
@@ -209,7 +214,12 @@ function store(table: Table, name: string, row: MotionRow): void {
   table.notify(motionTopic(name, row.isClosed ? "closed" : "open"), { name });
 }
 
-function stateOf(name: string, row: MotionRow, { now, time }: TableClock): MotionState {
+function stateOf(
+  name: string,
+  row: MotionRow,
+  { now, time }: TableClock,
+  form: "brief" | "whole",
+): MotionState {
   const { asked, openedAt = 0, until, isClosed, ballots } = row;
   const given = ballotsOf(ballots);
   const state = {
@@ -222,7 +232,7 @@ function stateOf(name: string, row: MotionRow, { now, time }: TableClock): Motio
     ...(isClosed && { outcome: outcomeFor(asked, ballots) }),
     ...(row.sha256 !== undefined && { sha256: row.sha256 }),
   };
-  if (asked.sealed && !isClosed) return state;
+  if (form === "brief" || (asked.sealed && !isClosed)) return state;
   const whole = { ...state, ballots };
   // Measured as a page of `list`, which one large motion must not break.
   return encodeJson({ motions: [whole], next: name }).length <= limits.replyBytesMax ? whole : state;

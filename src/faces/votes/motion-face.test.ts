@@ -1,7 +1,8 @@
 /** Goal: people and programs come to one outcome. Method: real handles and state in simulated time. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { motionParts, TableMachine } from "../../state/index.ts";
 import { motionFace, type MotionFace, type ChoiceMotion } from "./motion-face.ts";
+import { clockTickMs } from "../keep-alive.ts";
 import { SmallWorld, type Participant } from "../test-world.ts";
 
 const motion: ChoiceMotion = {
@@ -98,6 +99,24 @@ describe("a motion", () => {
     const ends = [1, 2, 3].map(async () => motions.outcome("merge:17").then(() => small.nowMs));
     const times = await during(8000, Promise.all(ends));
     expect(Math.max(...times) - Math.min(...times)).toBeLessThan(100);
+  });
+
+  it("is read rarely by a caller that waits, and without its ballots", async () => {
+    const { small, join, during } = world();
+    const { motions } = join("ann");
+    await during(100, motions.open("merge:17", { ...motion, closesInMs: 19_000, sealed: false }));
+    await during(100, motions.cast("merge:17", { choice: "merge" }));
+    using apply = vi.spyOn(TableMachine.prototype, "apply");
+    const startedMs = small.nowMs;
+    const endedMs = await during(
+      20_000,
+      motions.outcome("merge:17").then(() => small.nowMs),
+    );
+    expect(endedMs - startedMs).toBeLessThan(19_100);
+    const looks = apply.mock.results.filter(({ value }) => value !== null);
+    expect(looks.map(({ value }) => "ballots" in value)).toEqual([false, false, false]);
+    // The ticks between them.
+    expect(apply.mock.calls.length).toBeGreaterThanOrEqual(19_000 / clockTickMs);
   });
 
   it("shuffles the choices for each voter, the same way each time", async () => {

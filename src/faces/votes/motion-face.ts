@@ -243,7 +243,7 @@ async function awaitOutcome(
   const claim = new Claim(table, name, { ...options, ttlMs: clockTickMs });
   const look = atOneMotion(
     claim.acrossClusters(
-      async () => claim.ask<StoredMotion | null>("look", {}),
+      async () => claim.ask<StoredMotion | null>("look", { ballots: false }),
       (last, next) => next === null || (next.outcome === undefined && next.question === last?.question),
     ),
     () => badOption(`The motion ${shown(name)} was forgotten while this call waited.`, forgetLater),
