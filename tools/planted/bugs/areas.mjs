@@ -38,4 +38,11 @@ export const areaBugs = [
     becomes: "",
     title: "S42: that would close a circle are refused, and it is named",
   },
+  {
+    ...inLine,
+    bug: "a request that waits for areas overlooks later ones",
+    text: "(known ? added : requests)",
+    becomes: "(known ? added.slice(0, 0) : requests)",
+    title: "get the same answers from an agent that has just restarted, and so has no earlier line",
+  },
 ];

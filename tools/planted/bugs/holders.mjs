@@ -331,6 +331,16 @@ export const holderBugs = [
   },
   {
     pitfall: 27,
+    bug: "idle workers rely on killed ones to notice the end of a delay",
+    file: "src/state/task-queue.ts",
+    text: "asksAt >= now && ",
+    becomes: "asksAt >= 0 && ",
+    unseen: "simulated workers don't ask in turns, and no check says how soon a task begins",
+    test: "src/state/queues.test.ts",
+    title: "S27: workers that did not ask when a delay ended are not relied on for the next",
+  },
+  {
+    pitfall: 27,
     bug: "a claim whose answer is no longer kept uses up an attempt",
     file: "src/faces/queues/task-claim.ts",
     text: "      takesOne: true,",
