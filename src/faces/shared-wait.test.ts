@@ -35,8 +35,8 @@ it("they share one watch and one poll, and all get the receipt at once", async (
   const before = small.state.applied;
   await small.pass(10_000);
   expect(watches).toHaveBeenCalledTimes(1);
-  // Five ticks, three renewals, and a poll when the holder's first TTL is over.
-  expect(small.state.applied - before).toBe(9);
+  // Five polls and three renewals.
+  expect(small.state.applied - before).toBe(8);
   finish();
   await small.pass(100);
   expect(ends).toEqual(Array(50).fill("alreadyRan"));

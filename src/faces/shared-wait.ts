@@ -1,6 +1,7 @@
 /**
- * The callers of one host that wait for the same event, such as the end of a gate's action. They share one watch, and the ticks by
- * which the state machine notices the time. One polls when the event is due. All ask again when the wait may be over for all of them.
+ * The callers of one host that wait for the same event, such as the end of a gate's action. They share one watch, and take turns
+ * to poll. Between rare polls, they share the ticks by which the state machine notices the time. All ask again when the wait may be
+ * over for all of them.
  */
 import type { Cancel } from "../net/gateway.ts";
 import type { FaceClock } from "../platform/face-clock.ts";
@@ -11,7 +12,7 @@ import { PollTimer } from "./poll-timer.ts";
 import type { Attempt } from "./session/attempts.ts";
 import type { IndexedAnswer, TableClient, TableNews } from "./table-client.ts";
 
-/** Polls are rare because they can be costly: a look at a motion reads all of its ballots. */
+/** Polls may be this rare because they can be costly: a look at a motion reads all of its ballots. */
 const pollMsMax = 10_000;
 const tickCall = { timeoutMs: clockTickMs, signal: undefined, requestId: "", isPoll: true };
 
@@ -86,10 +87,13 @@ export class SharedWait {
   add(turn: Turn, table: TableClient, pollMs: number): Cancel {
     this.#waiting.set(turn, table);
     this.#stopWatching ??= this.#watch(table);
-    if (this.#isPolling) this.#timer.clear();
+    if (pollMs > clockTickMs) {
+      // The timer waited for the answer to a poll, and this is it.
+      if (this.#isPolling) this.#timer.clear();
+      this.#ticker.fireWithin(this.#clock, clockTickMs);
+    }
     this.#isPolling = false;
     this.#timer.fireWithin(this.#clock, pollMs);
-    this.#ticker.fireWithin(this.#clock, clockTickMs);
     return () => {
       this.#waiting.delete(turn);
       if (this.#waiting.size > 0) return;

@@ -76,7 +76,8 @@ export async function enter(
   let waitsFor = "";
   const dueMsOf = (answer: Answer): number | undefined => {
     if (isWaiting(answer)) waitsFor = waitedFor(answer);
-    return answer.kind === "running" ? answer.remainingMs + 1 : undefined;
+    // We get no news if the holder shortens its TTL.
+    return answer.kind === "running" ? Math.min(answer.remainingMs + 1, clockTickMs) : undefined;
   };
   const askOn = claim.acrossClusters(ask, isSameWait);
   const wait = async (): Promise<EnterResult> => {
