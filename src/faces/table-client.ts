@@ -197,17 +197,19 @@ export class TableClient<Row extends object = object> {
   }
 
   /**
-   * Waits for news of `topic` after log index `after`, until the history is gone or the time is over. Rejects only with
-   * `ABORTED`, `CLOSED` and `DENIED`.
+   * Waits for news of `topic` after log index `after`, until the history is gone or the time is over. Resolves to whether
+   * news came. Rejects only with `ABORTED`, `CLOSED` and `DENIED`.
    */
-  async waitForNews(topic: string, after: number, wait: CheckedWait): Promise<void> {
+  async waitForNews(topic: string, after: number, wait: CheckedWait): Promise<boolean> {
     try {
       await this.client.questions.attempt(
         this.#looking(topic, after, (_, attempt) => attempt.succeed()),
         wait,
       );
+      return true;
     } catch (error) {
       if (!(error instanceof QuorateError) || endsTheWait(error)) throw error;
+      return false;
     }
   }
 

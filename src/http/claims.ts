@@ -11,6 +11,7 @@ import { limits } from "../core/limits.ts";
 import { hasUnknownOutcome } from "../faces/call.ts";
 import { clockTickMs, ttlMsMin } from "../faces/keep-alive.ts";
 import { ordinaryCall, undoingCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
+import type { DuePacer } from "../faces/queues/due-pacer.ts";
 import type { IndexedAnswer, Details, TableClient } from "../faces/table-client.ts";
 import type { RenewAnswer } from "../state/index.ts";
 import { optional, time, timeOrNone, withDefault, type QueryParameter } from "./query.ts";
@@ -85,13 +86,15 @@ export async function askUntil<Answer>(
   dueMsOf: (answer: Answer) => number | undefined,
   waitMs: number,
   signal: AbortSignal,
+  pacer?: DuePacer,
 ): Promise<Answer> {
   const deadlineMs = performance.now() + waitMs;
-  for (;;) {
+  for (let wasNotified = false; ;) {
     const { answer, index } = await ask();
     const [dueMs, leftMs] = [dueMsOf(answer), deadlineMs - performance.now()];
     if (dueMs === undefined || leftMs <= 0) return answer;
-    await table.waitForNews(topic, index, { timeoutMs: Math.min(leftMs, clockTickMs, dueMs + 1), signal });
+    const timeoutMs = Math.min(leftMs, clockTickMs, pacer?.pauseMs(dueMs, leftMs, wasNotified) ?? dueMs + 1);
+    wasNotified = await table.waitForNews(topic, index, { timeoutMs, signal });
   }
 }
 

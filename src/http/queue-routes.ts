@@ -6,6 +6,7 @@ import type { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { abortedError, asUnknownOutcome, hasUnknownOutcome } from "../faces/call.ts";
 import { type CheckedCall, decliningCall, ordinaryCall, undoingCall } from "../faces/options.ts";
+import { DuePacer } from "../faces/queues/due-pacer.ts";
 import { checkReason } from "../faces/queues/held-task.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
@@ -185,14 +186,7 @@ export const queueRoutes: readonly Route[] = [
       const worker = takesOne ? randomUUID() : (query.claim ?? digestOf(key));
       const ttlMs = query.ttl;
       const waitMs = query.wait ?? 0;
-      const argument = {
-        name,
-        worker,
-        takesOne,
-        inTurns: true,
-        ttlMs,
-        waitMs: Math.min(waitMs, waiterTtlMs),
-      };
+      const argument = { name, worker, takesOne, ttlMs, waitMs: Math.min(waitMs, waiterTtlMs) };
       let answer: ClaimAnswer | undefined;
       try {
         answer = await askUntil(
@@ -202,6 +196,7 @@ export const queueRoutes: readonly Route[] = [
           (told) => (told.kind === "empty" ? told.dueMs : undefined),
           waitMs,
           signal,
+          new DuePacer(table.client.clock),
         );
       } finally {
         // The group tells only one worker of a new task, so it must not tell one that is gone.

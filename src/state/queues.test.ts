@@ -277,42 +277,6 @@ describe("a queue", () => {
     expect(queues.claim("cyd")).toEqual({ kind: "empty", dueMs: 700 });
   });
 
-  it("S27: only four workers ask as soon as a delay ends, and one that leaves is replaced", () => {
-    const queues = new Queues();
-    const dueMsFor = (worker: string): unknown =>
-      (queues.claim(worker, { inTurns: true }) as { dueMs: number }).dueMs;
-    const workers = ["a", "b", "c", "d", "e", "f"];
-    queues.enqueue("later", { delayMs: 700 });
-    expect(workers.map(dueMsFor)).toEqual([700, 700, 700, 700, 2700, 2700]);
-    const before = queues.index + 1;
-    queues.call("a", "leave", { name: "mail", worker: "a" });
-    expect([queues.told(workers, before), dueMsFor("f")]).toEqual([["f"], 700]);
-    queues.enqueue("sooner", { delayMs: 300 });
-    expect(dueMsFor("f")).toBe(300);
-  });
-
-  it("S27: workers that did not ask when a delay ended are not relied on for the next", () => {
-    const queues = new Queues();
-    for (const delayMs of [700, 900]) queues.enqueue("later", { delayMs });
-    for (const killed of ["a", "b", "c", "d"]) queues.claim(killed, { inTurns: true });
-    queues.timeMs += 800;
-    queues.take();
-    expect(queues.claim("e", { inTurns: true })).toEqual({ kind: "empty", dueMs: 100 });
-  });
-
-  it.each([
-    [1, { inTurns: true }],
-    [2, {}],
-  ])(
-    "tells every worker the exact time in version %i with %j, as earlier programs do",
-    (version, options) => {
-      const queues = new Queues(version);
-      queues.enqueue("later", { delayMs: 700 });
-      for (const worker of "abcdef")
-        expect(queues.claim(worker, options)).toEqual({ kind: "empty", dueMs: 700 });
-    },
-  );
-
   it("S27: a worker is notified of a task whose delay ends while another task is claimed", () => {
     const queues = new Queues();
     for (const worker of ["bob", "cyd"]) queues.claim(worker);

@@ -220,13 +220,11 @@ function claim(table: Table, fields: Fields, context: TableContext): Json {
   const queue = new TaskQueue(table, name, context);
   const task = queue.claim(worker, ttlMs);
   if (task === undefined) {
-    const waiter = waitMs === 0 ? undefined : { worker: worker.id, until: context.now + waitMs };
-    const dueMs = nextDueMs(table, name, context);
-    // Claims without this field must give the bytes that they gave before it existed.
-    if (waiter && dueMs !== undefined && context.version >= 2 && fields.value("inTurns") === true)
-      return { kind: "empty", dueMs: queue.saveInTurns(waiter, dueMs) } satisfies ClaimAnswer;
-    queue.save(waiter);
-    return { kind: "empty", dueMs: dueMs ?? limits.leaseMsMax } satisfies ClaimAnswer;
+    queue.save(waitMs === 0 ? undefined : { worker: worker.id, until: context.now + waitMs });
+    return {
+      kind: "empty",
+      dueMs: nextDueMs(table, name, context) ?? limits.leaseMsMax,
+    } satisfies ClaimAnswer;
   }
   queue.save();
   queue.passOnDelay();

@@ -17,11 +17,6 @@ import { sortableNumber, type Table, type TableClock, type TableContext } from "
 /** A waiting worker asks again this often, in case a notification was lost. */
 export const workerCheckMs = 10_000;
 
-/** So many waiting workers ask as soon as a delay or a claim ends. More than one, because some may have been killed. */
-const timekeepersMax = 4;
-/** The others ask this much later, or when they are notified. */
-const othersDelayMs = 2000;
-
 /** A task behind more than so many won't change soon. We encode it at once, so that its rows don't push busy ones out of the memtable. */
 const lazyTasksMax = 128;
 
@@ -76,8 +71,6 @@ interface Waiter {
   readonly worker: string;
   /** A worker that is silent until then is removed. */
   readonly until: number;
-  /** When it will ask again without news. Only for timekeepers. */
-  readonly asksAt?: number;
 }
 
 export interface QueueRow {
@@ -286,18 +279,6 @@ export class TaskQueue {
     if (before.state === "dead") this.#change(before, task);
     else if (reason === "") this.#lineUp(before, { ...task, inLineSince: this.#context.index });
     else this.#change(before, { ...task, state: "dead", reason, sinceMs: this.#context.time });
-  }
-
-  /**
-   * Like `save` with a waiter, and returns when that one should ask again. If all asked at the same time, each delayed task would cost
-   * an entry for each idle worker (S27).
-   */
-  saveInTurns(waiter: Waiter, dueMs: number): number {
-    const { now } = this.#context;
-    const timekeepers = this.#waiting.filter(({ asksAt = -1 }) => asksAt >= now && asksAt <= now + dueMs);
-    const isNeeded = timekeepers.length < timekeepersMax;
-    this.save(isNeeded ? { ...waiter, asksAt: now + dueMs } : waiter);
-    return isNeeded ? dueMs : dueMs + othersDelayMs;
   }
 
   /** Removes a waiting worker. If it was already notified of a task, notifies another one instead. */

@@ -1,6 +1,6 @@
 /**
- * The workers of one `work` call that have no task. Only a few wait at the group, because each of those keeps writing
- * to the log, and the group notifies at most `queueWaitersMax`. The others are parked here until tasks come.
+ * The workers of one `work` call that have no task. Only a few wait at the group, because each of those writes to the log whenever
+ * a delayed task is due, and the group notifies at most `queueWaitersMax`. The others are parked here until tasks come.
  */
 import { limits } from "../../core/limits.ts";
 import type { Cancel } from "../../net/gateway.ts";

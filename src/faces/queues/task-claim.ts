@@ -3,6 +3,7 @@ import type { Cancel } from "../../net/gateway.ts";
 import { type ClaimAnswer, type Json, type QueueState, queueTopic } from "../../state/index.ts";
 import { workerCheckMs } from "../../state/task-queue.ts";
 import { closedError, hasUnknownOutcome } from "../call.ts";
+import { DuePacer } from "./due-pacer.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import {
@@ -55,7 +56,6 @@ export class TaskClaim<V extends Json> {
     readonly name: string;
     readonly worker: string;
     readonly takesOne: true;
-    readonly inTurns: true;
     readonly ttlMs: number;
     readonly waitMs: number;
   };
@@ -72,7 +72,6 @@ export class TaskClaim<V extends Json> {
       name: table.named(queue),
       worker: client.newRequestId(),
       takesOne: true,
-      inTurns: true,
       ttlMs,
       waitMs: Math.ceil(Math.min(timeoutMs, waitMsMax)),
     };
@@ -129,6 +128,8 @@ export class TaskClaim<V extends Json> {
     // We get no news when another worker's claim expires. It likely has our TTL, so we ask again at least that often.
     const pauseMs = Math.min(workerCheckMs, Math.max(ttlMs, clockTickMs));
     let mustAsk = true;
+    let wasNotified = false;
+    let pacer: DuePacer | undefined;
     for (;;) {
       const leftMs = deadlineMs - clock.nowMs();
       if (leftMs <= 0 && !mustAsk) return undefined;
@@ -151,9 +152,11 @@ export class TaskClaim<V extends Json> {
         continue;
       }
       mustAsk = false;
-      const newsTimeoutMs = Math.min(pauseMs, answer.dueMs + 1, deadlineMs - clock.nowMs());
-      if (newsTimeoutMs <= 0) return undefined;
-      await this.#table
+      const restMs = deadlineMs - clock.nowMs();
+      if (restMs <= 0) return undefined;
+      pacer ??= new DuePacer(clock);
+      const newsTimeoutMs = Math.min(pauseMs, restMs, pacer.pauseMs(answer.dueMs, restMs, wasNotified));
+      wasNotified = await this.#table
         .waitForNews(queueTopic(name, worker), index, { timeoutMs: newsTimeoutMs, signal })
         .finally(waits());
     }

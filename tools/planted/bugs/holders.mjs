@@ -331,13 +331,14 @@ export const holderBugs = [
   },
   {
     pitfall: 27,
-    bug: "idle workers rely on killed ones to notice the end of a delay",
-    file: "src/state/task-queue.ts",
-    text: "asksAt >= now && ",
-    becomes: "asksAt >= 0 && ",
-    unseen: "simulated workers don't ask in turns, and no check says how soon a task begins",
-    test: "src/state/queues.test.ts",
-    title: "S27: workers that did not ask when a delay ended are not relied on for the next",
+    bug: "an idle worker that has backed off ignores the end of a delay that it was told of",
+    file: "src/faces/queues/due-pacer.ts",
+    text: " || wasNotified) return",
+    becomes: " || (wasNotified && leftMs < 0)) return",
+    unseen: "simulated clients have their own code for that",
+    test: "src/faces/queues/due-pacer.test.ts",
+    title:
+      "S27: a worker that has backed off is on time again after news or a gap, and asks before its deadline",
   },
   {
     pitfall: 27,
