@@ -2,7 +2,7 @@
  * Handles Ctrl-C and other signals that end a program. The first asks the command to stop cleanly. Repeats are ignored for a moment, because
  * a terminal signals every process of a pipeline and npm forwards the signal again; a later one ends the process.
  */
-import { spawnSync } from "node:child_process";
+import childProcess from "node:child_process";
 import { once, setMaxListeners } from "node:events";
 
 import { interruption } from "./failure.ts";
@@ -50,7 +50,7 @@ export function dieOfSignal(exitCode: number): void {
  */
 export function dieOfCtrlCUnderShell(): void {
   if (process.platform === "win32") return;
-  const { stdout, error } = spawnSync("ps", ["-o", "args=", "-p", String(process.ppid)], {
+  const { stdout, error } = childProcess.spawnSync("ps", ["-o", "args=", "-p", String(process.ppid)], {
     encoding: "utf8",
   });
   if (error !== undefined || !/^(?:\S*\/|-)?(?:ba|da|k|z)?sh\s/.test(stdout)) return;

@@ -2,7 +2,7 @@
  * The file `owner.N` in a folder, which names the process that holds its lock. The file can be copied and outlives its process,
  * so it is no proof by itself. It says where to check: the process, its socket, or whether the file is still being rewritten.
  */
-import { execFileSync } from "node:child_process";
+import childProcess from "node:child_process";
 import { closeSync, fstatSync, openSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -100,7 +100,9 @@ export function isPlainPidRunning({ pid }: Owner): boolean {
   if (!processExists(pid)) return false;
   if (process.platform === "win32") return true;
   try {
-    return !execFileSync("ps", ["-o", "stat=", "-p", String(pid)], { stdio: "pipe" }).includes("Z");
+    return !childProcess
+      .execFileSync("ps", ["-o", "stat=", "-p", String(pid)], { stdio: "pipe" })
+      .includes("Z");
   } catch {
     return processExists(pid);
   }
@@ -212,10 +214,12 @@ function currentKernel(): string {
 function findKernel(): string {
   try {
     return process.platform === "darwin"
-      ? execFileSync("/usr/sbin/sysctl", ["-n", "kern.bootsessionuuid"], {
-          encoding: "utf8",
-          stdio: "pipe",
-        }).trim()
+      ? childProcess
+          .execFileSync("/usr/sbin/sysctl", ["-n", "kern.bootsessionuuid"], {
+            encoding: "utf8",
+            stdio: "pipe",
+          })
+          .trim()
       : bootId();
   } catch {
     return hostname();

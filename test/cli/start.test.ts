@@ -103,13 +103,14 @@ describe("the loader and its cache", { timeout: 100_000 }, () => {
     expect(await round()).toEqual(first);
   });
 
-  test("a command on a Unix socket loads none of Node's modules for TLS, names or file handles", async () => {
+  test("a command on a Unix socket loads none of Node's modules that it has no use for", async () => {
     await using place = new Workplace();
     await place.serve();
     const noting = join(temporaryFolder(), "noting.cjs");
     writeFileSync(noting, `process.on("exit", () => console.error(process.moduleLoadList.join("\\n")))`);
     const { code, stderr } = await place.runProcess(["put", "k", "v"], "", { NODE_OPTIONS: `-r ${noting}` });
-    const loaded = ["net", "tls", "dns", "fs/promises"].filter((name) => stderr.includes(`Module ${name}\n`));
+    const names = ["net", "tls", "dns", "fs/promises", "child_process", "zlib"];
+    const loaded = names.filter((name) => stderr.includes(`Module ${name}\n`));
     expect([code, loaded]).toEqual([0, ["net"]]);
   });
 

@@ -2,6 +2,7 @@
  * Keeps the scripts of one command and V8's compiled code for them in a file, for the command's next start. If the file can't be read or
  * written, we compile as usual, and say nothing.
  */
+import { hash } from "node:crypto";
 import {
   accessSync,
   constants,
@@ -16,7 +17,6 @@ import {
 import { dirname, join } from "node:path";
 import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
-import { crc32 } from "node:zlib";
 
 /**
  * A record holds the size of a script's text, that text, and its code. The key is the checksum of the script's module, because V8
@@ -52,7 +52,7 @@ export class CodeCache {
   /** Calls `toScript` only for a new module. For all modules of `quorate get`, that takes about 8 ms. */
   compile(module: Buffer, filename: string, toScript: (module: string) => string): Script {
     this.#stored ??= read(this.#file);
-    const key = crc32(module);
+    const key = checksum(module);
     const record = this.#stored.get(key);
     const codeStart = 4 + (record?.readUInt32LE(0) ?? 0);
     const text = record?.toString("utf8", 4, codeStart) ?? toScript(module.toString());
@@ -80,7 +80,7 @@ function read(file: string): Records {
     for (let rest = readFileSync(file); rest.length >= headerSize;) {
       const key = rest.readUInt32LE(0);
       const record = rest.subarray(headerSize, headerSize + rest.readUInt32LE(8));
-      if (record.length === 0 || crc32(record, key) !== rest.readUInt32LE(4)) break;
+      if (record.length === 0 || checksum(record, key) !== rest.readUInt32LE(4)) break;
       records.set(key, record);
       rest = rest.subarray(headerSize + record.length);
     }
@@ -102,7 +102,7 @@ function add(file: string, scripts: ReadonlyMap<number, Compiled>): void {
     records.set(key, Buffer.concat(parts));
   }
   const bytes = Buffer.concat(
-    [...records].flatMap(([key, record]) => [numbers(key, crc32(record, key), record.length), record]),
+    [...records].flatMap(([key, record]) => [numbers(key, checksum(record, key), record.length), record]),
   );
   // Other processes may read the file now.
   const temporary = `${file}.${process.pid}`;
@@ -113,6 +113,11 @@ function add(file: string, scripts: ReadonlyMap<number, Compiled>): void {
     rmSync(temporary, { force: true });
   }
   removeOldest(folder);
+}
+
+/** Not zlib's CRC, because loading `node:zlib` takes longer than hashing the whole file. */
+function checksum(bytes: Buffer, key = 0): number {
+  return (hash("sha256", bytes, "buffer").readUInt32LE(0) ^ key) >>> 0;
 }
 
 function numbers(...values: number[]): Buffer {

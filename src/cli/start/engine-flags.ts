@@ -23,7 +23,7 @@ const engineFlags = {
 
 /** Node ships the compiled code of its modules, but V8 rejects it unless all flags have their defaults. So we load those of an agent first. */
 const builtinModules =
-  "assert child_process cluster crypto dgram dns fs/promises os perf_hooks timers/promises tls worker_threads";
+  "assert child_process cluster crypto dgram dns fs/promises os perf_hooks timers/promises tls worker_threads zlib";
 
 /** Flags on Node's command line win. A second call changes nothing. */
 export function setAgentFlags(): void {

@@ -8,7 +8,7 @@ type Require = (id: string) => unknown;
 type Body = (require: Require, exports: object, file: string) => void;
 
 /** Each takes milliseconds to load, so we wait for its first use. A named import would load it at once, so common code imports the default. */
-const rarelyUsed = new Set(["node:dns", "node:fs/promises", "node:tls", "papaparse"]);
+const rarelyUsed = new Set(["node:child_process", "node:dns", "node:fs/promises", "node:tls", "papaparse"]);
 
 /** Returns a function that runs the module at a full path, once, and returns its exports. */
 export function loaderWith(cache: CodeCache, requirePackage: Require): (file: string) => object {

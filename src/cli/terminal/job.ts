@@ -1,5 +1,5 @@
 /** This process as a job of a shell. It shares the terminal with the shell, and with other jobs. */
-import { spawnSync } from "node:child_process";
+import childProcess from "node:child_process";
 import { closeSync, fstatSync, openSync } from "node:fs";
 import { devNull } from "node:os";
 import { isatty } from "node:tty";
@@ -64,7 +64,7 @@ function isInBackground(): boolean {
   if (process.platform === "win32") return false;
   // Detached, or Ctrl-Z would stop it, and we would wait for ever.
   const options = { encoding: "utf8", detached: true } as const;
-  const { stdout, error } = spawnSync(
+  const { stdout, error } = childProcess.spawnSync(
     "ps",
     ["-o", "pgid=", "-o", "tpgid=", "-p", String(process.pid)],
     options,
