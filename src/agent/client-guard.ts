@@ -15,7 +15,7 @@ import {
   proofOf,
   type Rights,
 } from "../state/access.ts";
-import type { ClientRole } from "../state/grants.ts";
+import { type ClientRole, otherCertificates } from "../state/grants.ts";
 import type { GroupHub } from "./group-hub.ts";
 
 export interface ClientGuardOptions {
@@ -37,14 +37,18 @@ export interface Introduction {
 
 interface Guest {
   readonly client: ClientId;
+  readonly roleIn: (hub: GroupHub) => Role;
   readonly close: () => void;
-  readonly had: Map<GroupHub, Rights>;
+  readonly had: Map<GroupHub, Role>;
 }
+
+type Role = Pick<Rights, "role" | "prefixes">;
 
 /** Before a denial we ask the groups with roles, and at most this many others: there may be thousands. */
 const otherGroupsMax = 16;
 /** Shorter than a handshake, so that the client still gets our refusal. */
 const catchUpMsMax = limits.handshakeMsMax - 1000;
+const anyCertificate = clientIds.certificate(otherCertificates);
 
 /**
  * What an agent calls itself as a client of another. Not its id: a program may have the same name by chance, such as that of its
@@ -91,8 +95,9 @@ export class ClientGuard {
     if (utf8Length(client) > limits.clientIdBytesMax) return refused("the certificate's name is too long");
     // A new agent needs the status in order to join, and a status needs no role.
     if (party.isAgent || this.#groups.length === 0) return client;
+    const roleIn = rolesOf(client);
     return this.#admit(`the certificate of ${party.name}`, "has no role", () =>
-      hubs().some((hub) => rightsIn(hub, client).role !== "none") ? client : undefined,
+      hubs().some((hub) => roleIn(hub).role !== "none") ? client : undefined,
     );
   }
 
@@ -101,20 +106,25 @@ export class ClientGuard {
    * clients in every group, even a failed one.
    */
   whyAgentUseDenied(client: ClientId, role: ClientRole): string | undefined {
-    const lacksToken = proofOf(client)?.tokenHash === undefined;
-    const all = Array.from(lacksToken ? this.#withGrants.values() : this.#groups, (hub) =>
-      rightsIn(hub, client),
-    );
-    const isEnough = (rights: Rights): boolean => allows(rights, { role });
+    const proof = proofOf(client);
+    const lacksToken = proof?.tokenHash === undefined;
+    const all = Array.from(lacksToken ? this.#withGrants.values() : this.#groups, rolesOf(client));
+    const isEnough = (rights: Role): boolean => allows(rights, { role });
     const deciding = lacksToken
       ? all.find((rights) => !isEnough(rights))
       : (all.find(isEnough) ?? all.find((rights) => rights.role !== "none") ?? defaultRights(client));
-    return deciding && whyDenied(deciding, { role });
+    return deciding && whyDenied({ ...deciding, ...proof }, { role });
   }
 
   /** Calls `close` once a group takes a right from the client, before this agent answers from any later state. */
   watch(client: ClientId, close: () => void): Cancel {
-    const guest = { client, close, had: new Map(this.#groups.map((hub) => [hub, rightsIn(hub, client)])) };
+    const guest: Guest = { client, roleIn: rolesOf(client), close, had: new Map() };
+    const byDefault = defaultRights(client);
+    for (const hub of this.#groups) {
+      const now = guest.roleIn(hub);
+      // `review` assumes the default, so a token needs no entry for the many groups where it has no role.
+      if (now.role !== byDefault.role) guest.had.set(hub, now);
+    }
     this.#guests.add(guest);
     return () => this.#guests.delete(guest);
   }
@@ -125,7 +135,7 @@ export class ClientGuard {
     this.#withGrants.set(hub.name, hub);
     for (const guest of this.#guests) {
       const { role, prefixes } = guest.had.get(hub) ?? defaultRights(guest.client);
-      const now = rightsIn(hub, guest.client);
+      const now = guest.roleIn(hub);
       guest.had.set(hub, now);
       if (allows(now, { role, names: prefixes })) continue;
       this.#guests.delete(guest);
@@ -180,8 +190,16 @@ function ownerOf(hash: string, hubs: readonly GroupHub[]): ClientId | undefined 
   return name === undefined ? undefined : clientIds.token(hash, name);
 }
 
-function rightsIn(hub: GroupHub, client: ClientId): Rights {
-  return hub.access?.rightsOf(client) ?? defaultRights(client);
+/**
+ * Finds the client's role in any group. All clients that a group does not know have the same role there, so we ask for that of a stand-in,
+ * which the group has cached. After a failover, hundreds of clients would otherwise query a thousand groups each.
+ */
+function rolesOf(client: ClientId): (hub: GroupHub) => Role {
+  const { name, tokenHash } = proofOf(client) ?? {};
+  const key = tokenHash ?? name;
+  const standIn = tokenHash === undefined ? anyCertificate : clientIds.stranger;
+  return ({ access }) =>
+    access?.rightsOf(key === undefined || access.mayKnow(key) ? client : standIn) ?? defaultRights(client);
 }
 
 function refused(why: string): QuorateError {

@@ -14,6 +14,7 @@ import { LoopScheduler } from "../platform/scheduler.ts";
 import { clientIds } from "../state/access.ts";
 import { accessMachine } from "../state/grants.ts";
 import { callBytes, decodeAnswer } from "../state/index.ts";
+import { TableMachine } from "../state/table.ts";
 import { ifAllowed } from "./answers.ts";
 import { ClientGuard } from "./client-guard.ts";
 import { whyRequestDenied, whySessionDenied } from "./group-guard.ts";
@@ -170,6 +171,35 @@ test("an agent that may be behind does not deny a certificate", async () => {
   expect(await enter()).toMatchObject({ code: "NO_QUORUM" });
   log.command(1, 2, callBytes("grant", { name: "eve", role: "read" }), { machine: accessMachine });
   expect(await catchingUp).toBe(clientIds.certificate("eve"));
+});
+
+test("new clients cost a group that does not know them no query, and have the roles of strangers there", () => {
+  const { hub, log } = setUp();
+  const grantOthers = (sequence: number, role: string): void =>
+    void log.command(1, sequence, callBytes("grant", { name: "@others", role }), { machine: accessMachine });
+  grantOthers(2, "write");
+  const guard = new ClientGuard({ hubs: () => [hub], isAgent: () => false });
+  guard.review(hub);
+  const closed: string[] = [];
+  const visit = (name: string): unknown[] => [
+    log.state.access.ownerOf(`hash-${name}`),
+    ...[clientIds.token(`hash-${name}`, name), clientIds.certificate(name)].map((client) => {
+      guard.watch(client, () => closed.push(client));
+      return guard.whyAgentUseDenied(client, "admin");
+    }),
+  ];
+  visit("ann");
+  using query = vi.spyOn(TableMachine.prototype, "query");
+  expect(visit("bob")).toEqual([
+    undefined,
+    expect.stringContaining("bob has the role none"),
+    expect.stringContaining("bob has the role write"),
+  ]);
+  expect(query).not.toHaveBeenCalled();
+  expect(visit("eve")[2]).toContain("eve has the role read");
+  grantOthers(3, "read");
+  guard.review(hub);
+  expect(closed).toEqual(["certificate ann", "certificate bob"]);
 });
 
 test("among many groups without roles, the last opened and those that are behind are asked before a denial", async () => {

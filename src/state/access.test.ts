@@ -396,6 +396,17 @@ describe("grants", () => {
     group.grant("ann", "none");
     expect(owners()).toEqual([undefined, undefined]);
   });
+
+  it("know each token as soon as it is granted, however many there are", () => {
+    const group = new Group();
+    group.grant("ann", "read");
+    const { access } = group.log.state;
+    for (let at = 0; at < 300; at++) {
+      expect(access.ownerOf(`hash ${at}`)).toBeUndefined();
+      group.grant(`name${at + 1000}`, "read", { tokenHash: `hash ${at}` });
+      expect(access.ownerOf(`hash ${at}`)).toBe(`name${at + 1000}`);
+    }
+  });
 });
 
 describe("rules of gates", () => {

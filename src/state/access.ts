@@ -65,6 +65,8 @@ export interface Rights extends Pick<Grant, "role" | "prefixes"> {
 const allRights: Rights = { role: "admin" };
 /** Size of the cache of clients' rights. Each change of grants clears it. */
 const knownMax = 4096;
+/** Up to this many grants are quick to list after each change. */
+const listedMax = 256;
 
 /** How refusals begin. They are ordinary rejections, so that programs of earlier releases understand them. */
 export const deniedStart = "The group denies this: ";
@@ -117,6 +119,8 @@ export class Access {
   readonly #machines: Machines;
   readonly #grants: NamedMachine;
   readonly #known = new Map<ClientId, Rights>();
+  /** The names and token hashes of all grants. `unknown` if there are many, or if browsers have tokens too. */
+  #listed: ReadonlySet<string> | "unknown" | undefined;
   /** Undefined if it is not open. */
   readonly session: (number: number) => { readonly client: ClientId; readonly last: number } | undefined;
 
@@ -139,6 +143,20 @@ export class Access {
   changed(): void {
     this.revision += 1;
     this.#known.clear();
+    this.#listed = undefined;
+  }
+
+  /** False if no grant has this name or token hash. Much quicker than a query, for agents that ask thousands of groups. */
+  mayKnow(nameOrHash: string): boolean {
+    this.#listed ??= this.#list();
+    return this.#listed === "unknown" || this.#listed.has(nameOrHash);
+  }
+
+  #list(): ReadonlySet<string> | "unknown" {
+    const { grants, next } = this.#ask<{ grants: Grant[]; next?: string }>("list", { rows: listedMax }) ?? {};
+    const isAll = grants !== undefined && next === undefined;
+    if (!isAll || grants.some(({ browsers }) => browsers !== undefined)) return "unknown";
+    return new Set(grants.flatMap(({ name, tokenHash = name }) => [name, tokenHash]));
   }
 
   rightsOf(client: ClientId): Rights {
@@ -158,7 +176,7 @@ export class Access {
 
   /** The name to which the token with this hash belongs. */
   ownerOf(tokenHash: string): string | undefined {
-    return this.#ask<TokenOwner>("owner", { tokenHash })?.name;
+    return this.mayKnow(tokenHash) ? this.#ask<TokenOwner>("owner", { tokenHash })?.name : undefined;
   }
 
   /** Remembers that the command of this entry is denied. */

@@ -97,4 +97,13 @@ export const accessBugs = [
     test: "src/api/access.test.ts",
     title: "S39: a revocation ends what the client waits for, and it does not get in again",
   },
+  {
+    ...inState,
+    bug: "a group's list of names and tokens misses later grants",
+    file: "src/state/access.ts",
+    text: "this.#listed = undefined;",
+    becomes: "",
+    test: "src/state/access.test.ts",
+    title: "know each token as soon as it is granted, however many there are",
+  },
 ];
