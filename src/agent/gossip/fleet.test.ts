@@ -109,6 +109,69 @@ test("after a standstill, a change from this process is made at once, so closing
   expect(changesOf(fleet)?.changes).toEqual([{ key: key("k"), value: 1 }]);
 });
 
+/** A fleet for which each look at the clock takes a millisecond, and a way to run one turn of its event loop. */
+function slowFleet(): { fleet: Fleet; turn: () => void } {
+  let micros = 0;
+  const tasks: (() => void)[] = [];
+  const fleet = aloneFleet(
+    { monotonic: () => (micros += 1000) as Micros, wall: () => time.wall() },
+    { scheduler: { soon: (task) => void tasks.push(task), at: () => () => {} } },
+  );
+  vi.spyOn(fleet.host, "isCatchingUp", "get").mockReturnValue(false);
+  return { fleet, turn: () => tasks.splice(0).forEach((task) => task()) };
+}
+
+const setting = (value: Json): FleetRequest => ({
+  kind: "change",
+  key: key("k"),
+  change: { kind: "set", value },
+  seenBy: "self",
+});
+
+test("a burst of requests takes several turns, keeps its order, and is answered at a close", () => {
+  const { fleet, turn } = slowFleet();
+  const answers: FleetAnswer[] = [];
+  const ask = (request: FleetRequest): (() => void) => fleet.ask(request, (answer) => answers.push(answer));
+  for (let value = 1; value <= 30; value++) ask(setting(value));
+  ask({ kind: "read", key: key("taken back") })();
+  turn();
+  expect(answers.length).toBeLessThan(10);
+  ask({ kind: "read", key: key("k") });
+  for (let turns = 0; turns < 31; turns++) turn();
+  expect([answers.length, answers.at(-1)]).toEqual([31, { kind: "value", value: 30 }]);
+  for (let value = 1; value <= 30; value++) ask(setting(value));
+  fleet.close();
+  expect(answers.slice(31).map(({ kind }) => kind)).toEqual(Array(30).fill("closed"));
+});
+
+test("changes that wait for their turn are made although their client closes", () => {
+  const { fleet } = slowFleet();
+  const cancels = Array.from({ length: 30 }, (_, value) => fleet.ask(setting(value), () => {}));
+  for (const cancel of cancels.toReversed()) cancel();
+  expect(fleet.host.core.values.own?.through).toBe(30);
+});
+
+test("large requests don't pile up while they wait for their turn", () => {
+  const { fleet } = slowFleet();
+  for (let value = 1; value <= 30; value++) fleet.ask(setting(value), () => {}, limits.inFlightBytesMax / 4);
+  expect(fleet.host.core.values.own?.through).toBe(30 - 4);
+});
+
+test("a few watchers that take long are answered in several turns", () => {
+  const { fleet, turn } = slowFleet();
+  let since: Mark | undefined;
+  fleet.direct.ask({ kind: "watch", prefix: "", since }, (answer) => (since = (answer as Changes).through));
+  turn();
+  let answered = 0;
+  for (let count = 0; count < 30; count++)
+    fleet.direct.ask({ kind: "watch", prefix: "", since }, () => answered++);
+  for (let turns = 0; turns < 30; turns++) turn();
+  fleet.ask(setting(1), () => {});
+  expect(answered).toBeLessThan(10);
+  for (let turns = 0; turns < 30; turns++) turn();
+  expect(answered).toBe(30);
+});
+
 test("a watcher that comes from another agent gets everything, including deletions", () => {
   const fleet = aloneFleet();
   change(fleet, "gone", { kind: "set", value: 1 });

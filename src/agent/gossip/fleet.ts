@@ -30,6 +30,7 @@ import type {
 import { timeSlice } from "../../driver/time-slice.ts";
 import { GossipHost, type GossipHostOptions } from "./gossip-host.ts";
 import { KeyHistory } from "./key-history.ts";
+import { RequestLine } from "./request-line.ts";
 import { hostPortOf } from "./streams.ts";
 
 export interface FleetOptions extends Omit<GossipHostOptions, "onEvent"> {
@@ -50,12 +51,13 @@ const reasons = {
   badValue: "the value is nested too deeply, or holds too much",
 } as const;
 
-/** We answer up to this many watchers before we answer the writer, and the others in later turns. */
+/** We answer up to this many watchers before we answer the writer, within one time slice, and the others in later turns. */
 const answeredAtOnceMax = 64;
 
 export class Fleet implements FleetGateway {
   readonly #options: FleetOptions;
   readonly #host: GossipHost;
+  readonly #line: RequestLine;
   readonly #waiting = new Set<PendingFleetRequest>();
   /** Those that wait for news of values or members, and have seen all so far. */
   readonly #idle = new Set<PendingFleetRequest>();
@@ -75,6 +77,7 @@ export class Fleet implements FleetGateway {
     // Runs that begin from one copy of a disk may have the same generation.
     this.#life = `${options.self}:${options.generation}:${Math.random().toString(36).slice(2)}`;
     this.#host = new GossipHost({ ...options, onEvent: (event) => this.#handleEvent(event) });
+    this.#line = new RequestLine(this.#host, options.clock, options.scheduler);
   }
 
   get host(): GossipHost {
@@ -91,13 +94,9 @@ export class Fleet implements FleetGateway {
     return this.#host.core.membership.thereCount;
   }
 
-  ask(request: FleetRequest, done: FleetDone): Cancel {
-    if (!this.#host.isCatchingUp) return this.#begin(request, done);
-    // The client may have moved to another agent meanwhile. A change that it left here would replace its later ones.
-    let cancel = this.#host.hold(() => {
-      cancel = this.#begin(request, done);
-    });
-    return () => cancel();
+  /** `byteLength`: of the request on the wire. */
+  ask(request: FleetRequest, done: FleetDone, byteLength = 0): Cancel {
+    return this.#line.add(byteLength, request.kind === "change", () => this.#begin(request, done));
   }
 
   #begin(request: FleetRequest, done: FleetDone): Cancel {
@@ -168,6 +167,7 @@ export class Fleet implements FleetGateway {
   /** Tells peers that this agent leaves. Resolves once enough of them know, or after `withinMs`. A new agent may wait as long for its seeds first. */
   async leave(withinMs: number): Promise<void> {
     if (this.#host.isCatchingUp) await new Promise<void>((resolve) => this.#host.hold(resolve));
+    this.#line.startAll();
     if (this.#host.core.awaitsSeeds) await this.#host.until(({ awaitsSeeds }) => !awaitsSeeds, withinMs);
     this.#host.act((core, now, out) => core.leave(now, out));
     await this.#host.until(({ hasLeft }) => hasLeft, withinMs);
@@ -178,6 +178,7 @@ export class Fleet implements FleetGateway {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#host.close();
+    this.#line.startAll();
     for (const { done } of this.#waiting) done({ kind: "closed" });
     this.#waiting.clear();
   }
@@ -210,11 +211,13 @@ export class Fleet implements FleetGateway {
 
   #wakeIdle(): void {
     const isCrowd = this.#idle.size > answeredAtOnceMax;
+    const isOver = timeSlice(this.#options.clock);
     for (const waiting of this.#idle) {
-      if (isCrowd) this.#pending.add(waiting);
-      else this.#tryAnswer(waiting);
+      if (isCrowd || isOver()) {
+        this.#idle.delete(waiting);
+        this.#pending.add(waiting);
+      } else this.#tryAnswer(waiting);
     }
-    if (isCrowd) this.#idle.clear();
     this.#schedulePending();
   }
 

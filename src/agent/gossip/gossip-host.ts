@@ -72,10 +72,9 @@ export class GossipHost {
     return this.#held !== undefined;
   }
 
-  /** Only while {@link isCatchingUp}: runs the task after that, or at `close`. Returns a function that cancels it. */
-  hold(task: () => void): () => void {
+  /** Only while {@link isCatchingUp}: runs the task after that, or at `close`. */
+  hold(task: () => void): void {
     this.#held?.add(task);
-    return () => this.#held?.delete(task);
   }
 
   /** Resolves to true once the condition holds, or to false after the timeout or at `close`. */

@@ -32,7 +32,6 @@ import type { Connection, ConnectionHandler, FrameSource } from "../../net/conne
 import { FrameWriter, hasFrame, type Frame, type FrameKind } from "../../net/frame.ts";
 import type { Cancel } from "../../net/gateway.ts";
 import { fleetAnswer, roleFor } from "../../net/fleet-wire.ts";
-import type { FleetGateway } from "../../net/fleet-gateway.ts";
 import type { LoopScheduler } from "../../platform/scheduler.ts";
 import type { GroupHub } from "../group-hub.ts";
 import type { AgentServer } from "./agent-server.ts";
@@ -40,6 +39,7 @@ import { GroupUse } from "./group-use.ts";
 import { decodeQuestion, requestsIn, type Answers, type RequestKind } from "../../net/requests.ts";
 import { answers, ifAllowed, type RequestHandler } from "../answers.ts";
 import type { ClientGuard } from "../client-guard.ts";
+import type { Fleet } from "../gossip/fleet.ts";
 import type { ClientId } from "../../state/access.ts";
 
 /** What clients use of their agent. */
@@ -49,7 +49,7 @@ export interface ClientServices {
   hub(group: string): GroupHub | undefined;
   report(group: GroupHub | undefined): StatusReport;
   /** Absent where the agent does not gossip. */
-  fleet?(): FleetGateway | undefined;
+  fleet?(): Pick<Fleet, "ask"> | undefined;
 }
 
 /** The largest answer that fits into a frame together with others. */
@@ -255,7 +255,11 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
       return;
     }
     this.#begin(request, "", "fleetAnswer", question.kind !== "change", (settle) =>
-      fleet.ask(question, (answer) => settle((writer) => writer.fields(fleetAnswer, answer))),
+      fleet.ask(
+        question,
+        (answer) => settle((writer) => writer.fields(fleetAnswer, answer)),
+        frame.head.length,
+      ),
     );
   }
 
