@@ -3,7 +3,7 @@ import type { crc32 } from "node:zlib";
 import { crc32Range } from "../core/checksum.ts";
 import { requireNode } from "./supported-node.ts";
 
-// Every entry point for Node loads this file.
+// Here, because agents and clients both import this file.
 requireNode();
 
 const nativeFromBytes = 256;

@@ -157,6 +157,14 @@ test("large requests don't pile up while they wait for their turn", () => {
   expect(fleet.host.core.values.own?.through).toBe(30 - 4);
 });
 
+test("waiting requests leave half of a connection's limit free", () => {
+  const { fleet } = slowFleet();
+  for (let value = 1; value <= 30; value++) fleet.ask(setting(value), () => {});
+  for (let count = 0; count < limits.clientRequestsMax / 2; count++)
+    fleet.ask({ kind: "read", key: key("k") }, () => {});
+  expect(fleet.host.core.values.own?.through).toBe(30);
+});
+
 test("a few watchers that take long are answered in several turns", () => {
   const { fleet, turn } = slowFleet();
   let since: Mark | undefined;

@@ -10,6 +10,8 @@ import type { GossipHost } from "./gossip-host.ts";
 
 /** Beyond this many bytes, the oldest requests start at once, because their connections go on reading. */
 const waitingBytesMax = limits.inFlightBytesMax;
+/** The same beyond this many requests. They count towards their connection's limit, which would refuse the end of a burst. */
+const waitingMax = limits.clientRequestsMax / 2;
 
 export class RequestLine {
   readonly #host: GossipHost;
@@ -37,7 +39,8 @@ export class RequestLine {
     };
     this.#waiting.set(start, byteLength);
     this.#waitingBytes += byteLength;
-    if (!this.#host.isCatchingUp) this.#startWhile(() => this.#waitingBytes > waitingBytesMax);
+    if (!this.#host.isCatchingUp)
+      this.#startWhile(() => this.#waitingBytes > waitingBytesMax || this.#waiting.size > waitingMax);
     return () => {
       if (isChange && !this.#host.isCatchingUp) this.#startWhile(() => this.#waiting.has(start));
       cancel();

@@ -254,12 +254,10 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
       this.#fail("", request, denied === undefined ? "unknownGroup" : { denied });
       return;
     }
+    // The closure may live long, and with `frame` it would keep all bytes of that read.
+    const byteLength = frame.head.length;
     this.#begin(request, "", "fleetAnswer", question.kind !== "change", (settle) =>
-      fleet.ask(
-        question,
-        (answer) => settle((writer) => writer.fields(fleetAnswer, answer)),
-        frame.head.length,
-      ),
+      fleet.ask(question, (answer) => settle((writer) => writer.fields(fleetAnswer, answer)), byteLength),
     );
   }
 
