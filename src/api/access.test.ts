@@ -166,7 +166,13 @@ describe("without keys", { timeout: 60_000 }, () => {
       const { log } = await client({ agents: addresses, token });
       await expect.poll(() => log.status().rules?.number).toBeGreaterThan(1);
       const lock = async (name: string) => (await log.state.leases.acquire(name)).release();
-      return Promise.all(names.map(async (name) => fate(lock(name))));
+      // Calls share only if their deadlines are close, and a busy machine may pause us between two.
+      const nowMs = performance.now();
+      const clock = vi.spyOn(performance, "now").mockReturnValue(nowMs);
+      const fates = Promise.all(names.map(async (name) => fate(lock(name))));
+      await new Promise(setImmediate);
+      clock.mockRestore();
+      return fates;
     };
     const names = Array.from({ length: 30 }, (_, at) => `ci/${at}`);
     const done = names.map(() => "done");

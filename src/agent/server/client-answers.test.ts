@@ -230,6 +230,9 @@ describe("a client's commands are admitted", () => {
   });
 
   test("later, and meanwhile the agent sends pongs so that the client does not time out", async () => {
+    // If real time passed, the agent would also answer the commands with a pong.
+    const nowMs = performance.now();
+    using _clock = vi.spyOn(performance, "now").mockReturnValue(nowMs);
     const { group, client } = await oneClient();
     holdTimers();
     propose(client, 5, numbers(1, 100));
