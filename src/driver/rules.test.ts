@@ -418,6 +418,35 @@ it.each([
   expect(member.failures).toHaveLength(failures);
 });
 
+describe("a PBFT member that has left its view alone", () => {
+  const program = { number: 2, kinds: { ...standard, own: 1 }, mayLie: true };
+
+  it.each(["it leaves before the primary asks", "it leaves later", "it has restarted"])(
+    "D55: holds up no newer rules if %s",
+    (when) => {
+      const world = new World([program, program, program]);
+      const alone = world.members.get(c)!.rules;
+      if (when !== "it has restarted") alone.leaderChanged(when === "it leaves later" ? b : undefined);
+      world.deliver();
+      for (const id of [a, b]) world.members.get(id)!.rules.leaderChanged(a);
+      world.deliver();
+      if (when === "it leaves later") alone.leaderChanged(undefined);
+      world.deliver();
+      expect(world.members.get(a)!.changes).toMatchObject([{ number: 2 }]);
+    },
+  );
+
+  it("D56: accepts the first command for a kind of state", () => {
+    const world = new World([program, program, program], 2);
+    const alone = world.members.get(c)!;
+    world.lead(a);
+    alone.rules.leaderChanged(undefined);
+    expect(alone.fate("own")).toEqual({ kind: "notReady", agents: [] });
+    world.deliver();
+    expect(alone.fate("own")).toBe("taken");
+  });
+});
+
 it("D56: a PBFT member probes a primary whose news a command waits for in vain", () => {
   const probesOf = (mayLie: boolean, isLeaderDead: boolean): number => {
     const program = { number: 2, kinds: { ...standard, own: 1 }, mayLie };

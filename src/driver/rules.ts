@@ -231,7 +231,7 @@ export class GroupRules {
   #ask(): void {
     const host = this.#host;
     const { self } = host;
-    if (this.#leader === undefined) return;
+    if (this.#possibleLeaders().length === 0) return;
     this.#hasExchanged = true;
     if (this.#leader !== self) {
       this.#sendKnown();
@@ -268,7 +268,7 @@ export class GroupRules {
       this.#answers.set(from, message);
       if (!this.#hasExchanged) this.#ask();
       this.#evaluate(from);
-    } else if (from === this.#leader) {
+    } else if (this.#possibleLeaders().includes(from)) {
       if (message.kind === "rulesNews") this.#handleNews(message);
       else this.#ask();
     }
@@ -304,16 +304,18 @@ export class GroupRules {
 
   // ── as a member ──
 
+  /** A PBFT member that left its view alone knows no leader until the next view change, which may never come. So it talks to all. */
+  #possibleLeaders(): readonly AgentId[] {
+    if (this.#leader !== undefined) return [this.#leader];
+    return this.#host.mayLie ? [...allMembers(this.#host.status().members)] : [];
+  }
+
   #sendKnown(): void {
-    const leader = this.#leader;
-    if (leader === undefined || leader === this.#host.self) return;
+    const leaders = this.#possibleLeaders().filter((id) => id !== this.#host.self);
+    if (leaders.length === 0) return;
     const bytes = this.#ownBytes;
-    this.#host.send(leader, {
-      kind: "rulesKnown",
-      bytes,
-      known: this.#own,
-      signature: this.#host.sign(bytes),
-    });
+    const signature = this.#host.sign(bytes);
+    for (const id of leaders) this.#host.send(id, { kind: "rulesKnown", bytes, known: this.#own, signature });
     this.#repeatAt = this.#knowsNewer() ? ((this.#host.now() + repeatMicros) as Micros) : never;
   }
 

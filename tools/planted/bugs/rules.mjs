@@ -37,6 +37,16 @@ export const rulesBugs = [
   },
   {
     pitfall: 72,
+    bug: "newer rules wait for a member that left its view alone",
+    file: "src/driver/rules.ts",
+    text: "[...allMembers(this.#host.status().members)] : [];",
+    becomes: "[] : [];",
+    unseen: "simulated PBFT members have no driver",
+    test: "src/driver/rules.test.ts",
+    title: "D55: holds up no newer rules if it has restarted",
+  },
+  {
+    pitfall: 72,
     bug: "what a member said counts for ever",
     file: "src/driver/rules.ts",
     text: "if (!up) this.#answers.delete(peer);",
