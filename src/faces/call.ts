@@ -9,6 +9,7 @@ import { noSuchCall } from "../state/calls.ts";
 import { gatesAreFull } from "../state/gates.ts";
 import { accessMachine, grantHasChanged, grantsAreFull, noOwnRole } from "../state/grants.ts";
 import { motionsAreFull } from "../state/motions.ts";
+import { noValues } from "../state/proposals.ts";
 import { queuesAreFull } from "../state/queues.ts";
 import { idIsTaken } from "../state/request-ids.ts";
 import { statementsAreFull } from "../state/statements.ts";
@@ -171,6 +172,7 @@ const remedies = new Map([
   [grantHasChanged, "Another admin has changed it. Look at `quorate access`, then try again."],
   [noOwnRole, "A browser can't use the role of @others. Ask an admin to run `quorate login` for this name."],
   [idIsTaken, "Give this command a new request id. Reuse an id only to repeat the same command."],
+  [noValues, "The call with this request id was withdrawn, and had no effect. Call again without the id."],
   [statementsAreFull, "Statements can't be deleted. Store further ones in another group."],
 ]);
 

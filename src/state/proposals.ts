@@ -15,6 +15,9 @@ import { decodeJson, encodeJson, type Json } from "../core/json.ts";
 import { constant, struct, text, uint53, union } from "../log/layout.ts";
 import { codecOf, rest } from "./layouts.ts";
 
+/** Why a command without values is rejected. Sessions use one as a filler. */
+export const noValues = "a proposal holds at least one value";
+
 /** Encodes the command that decides these values. Throws `BAD_VALUE` if one is not plain data. */
 export function encodeProposal(values: readonly unknown[]): Uint8Array {
   const writer = new ByteWriter();
@@ -31,7 +34,7 @@ function splitValues(command: Uint8Array): Uint8Array[] {
   const reader = new ByteReader(command);
   const values: Uint8Array[] = [];
   while (reader.remaining > 0) values.push(reader.bytes());
-  if (values.length === 0) throw new MalformedError("a proposal holds at least one value");
+  if (values.length === 0) throw new MalformedError(noValues);
   return values;
 }
 

@@ -27,9 +27,9 @@ export function resultOf(
         return malformedAnswerError(error);
       }
     case "rejected": {
-      const error = rejectedError(answer.message);
-      // The group checks the role before the request id, so an earlier copy may have taken effect.
-      const mayHaveApplied = error.code === "DENIED" && pending.isRepeat && pending.place !== "retrying";
+      const error = pending.withdrawnFor ?? rejectedError(answer.message);
+      // A filler has no request id, and the group checks the role before the id. So an earlier copy may have taken effect.
+      const mayHaveApplied = error.code !== "REJECTED" && pending.isRepeat && pending.place !== "retrying";
       return mayHaveApplied ? errorForCall(error, "unknown", pending.requestId) : error;
     }
     case "unknownMachine":

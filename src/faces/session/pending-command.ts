@@ -86,6 +86,8 @@ export class PendingCommand extends Waiter {
   /** Undefined if its deadline is fixed. */
   burst: Burst | undefined = undefined;
   refusal: Refusal | undefined = undefined;
+  /** See `withdraw`. */
+  withdrawnFor: QuorateError | undefined = undefined;
   /** The caller has its answer or has left. */
   settled = false;
   /** Its size counts in the `SendBudget`. */
@@ -157,6 +159,17 @@ export class PendingCommand extends Waiter {
     this.entry = entry;
     this.needsHeader = true;
     this.#isFiller = true;
+  }
+
+  /**
+   * The command may be refused until an upgrade, and all later ones would wait for it. But an earlier copy may be in the log. So we
+   * send a filler under the same sequence, and the answer shows which of the two was applied.
+   */
+  withdraw(filler: Uint8Array, reason: QuorateError): void {
+    this.becomeFiller(filler);
+    this.withdrawnFor = reason;
+    // A caller that has left may retry under this sequence, so we must not give it to another command.
+    this.mayBeAppended = true;
   }
 
   /** It leaves the queue, and is about to be sent. */

@@ -188,14 +188,16 @@ export class SessionClient implements CommandOwner {
     const { unlessLeader } = pending.command;
     // Nothing has happened, so a caller that still waits can have its answer now.
     const canEnd = pending.neverAppended && !pending.settled;
+    const lacking = refusal.kind === "notReady" ? refusal.agents : [];
     if (canEnd && refusal.kind === "notLeader" && unlessLeader !== undefined) {
       this.#waiters.remove(pending);
       pending.resolve(unlessLeader.value);
       this.#abandon(pending);
-    } else if (canEnd && refusal.kind === "notReady" && refusal.agents.length > 0) {
-      this.#reject(pending, notYetError(refusal.agents));
+    } else if (canEnd && lacking.length > 0) {
+      this.#reject(pending, notYetError(lacking));
       this.#abandon(pending);
     } else {
+      if (lacking.length > 0) pending.withdraw(this.#encoder.filler(), notYetError(lacking));
       this.#retransmitter.rewind(sequence, "refused");
     }
   }

@@ -2,6 +2,7 @@ import { equal, notEqual } from "node:assert/strict";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { QuorateError } from "../../core/errors.ts";
+import { agentId } from "../../core/ids.ts";
 import { checkCall } from "../options.ts";
 import { writeBytes } from "./pending-command.ts";
 import type { SessionClient } from "./session-client.ts";
@@ -9,10 +10,16 @@ import { type FakeClock, settle } from "../test-clock.ts";
 import type { FakeGateway } from "../test-gateway.ts";
 import { world } from "./test-session.ts";
 
+const refusals = {
+  overloaded: { kind: "overloaded", inFlight: 1, inFlightMax: 1 },
+  notLeader: { kind: "notLeader" },
+  notReady: { kind: "notReady", agents: [agentId("b")] },
+} as const;
+
 type Step =
   | { kind: "call"; count: number; timeoutMs: number; hasId: boolean; asLeader: boolean }
   | { kind: "deliver" | "lose" | "repeat" | "tear"; place: number }
-  | { kind: "refuse"; place: number; keep: number; why: "overloaded" | "notLeader" }
+  | { kind: "refuse"; place: number; keep: number; why: keyof typeof refusals }
   | { kind: "interrupt" | "expire" | "tick" }
   | { kind: "answers"; lost: boolean }
   | { kind: "advance"; ms: number }
@@ -44,7 +51,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
       kind: fc.constant("refuse" as const),
       place,
       keep: fc.nat({ max: 3 }),
-      why: fc.constantFrom("overloaded" as const, "notLeader" as const),
+      why: fc.constantFrom("overloaded" as const, "notLeader" as const, "notReady" as const),
     }),
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("interrupt" as const, "tick" as const) }) },
@@ -167,11 +174,7 @@ class Run {
     // A refusal concerns one copy of a command, so a gateway sends none for commands that were repeated on the way.
     const batch = this.gateway.inFlight[one.place];
     if (batch?.commands.some((command) => this.gateway.repeated.has(command)) !== false) return;
-    const refusal =
-      one.why === "overloaded"
-        ? ({ kind: "overloaded", inFlight: 1, inFlightMax: 1 } as const)
-        : ({ kind: "notLeader" } as const);
-    this.gateway.refuse(refusal, one.place, one.keep);
+    this.gateway.refuse(refusals[one.why], one.place, one.keep);
   }
 }
 

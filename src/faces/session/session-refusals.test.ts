@@ -1,10 +1,11 @@
 import { describe, expect, test, vi } from "vitest";
 import { rejectionOf } from "../../../test/support/rejection-of.ts";
 import { QuorateError } from "../../core/errors.ts";
-import { entrySequence, entrySession } from "../../core/entry.ts";
+import { entryPayload, entrySequence, entrySession } from "../../core/entry.ts";
 import { agentId } from "../../core/ids.ts";
 import { deniedStart } from "../../state/access.ts";
 import { encodeAnswer, encodeRejection } from "../../state/answers.ts";
+import { decodeCommandEnvelope } from "../../state/index.ts";
 import { GroupClient } from "../group-client.ts";
 import { checkCall } from "../options.ts";
 import { writeBytes } from "./pending-command.ts";
@@ -505,6 +506,49 @@ test("a command that may be in the log is not reported as not done because an ag
   it.gateway.refuse({ kind: "notReady", agents: [agentId("b")] }, 1);
   it.gateway.deliver();
   expect(await answer).toBe("pay");
+});
+
+describe("a command that an agent refuses for good, after it may have been appended", () => {
+  /** Refuses the machine "new", and applies the rest. */
+  function serve({ clock, gateway }: World): void {
+    for (let round = 0; round < 20; round++) {
+      for (const command of gateway.inFlight.splice(0).flatMap(({ commands }) => commands)) {
+        const refusal = { kind: "notReady", agents: [agentId("b")] } as const;
+        if (decodeCommandEnvelope(entryPayload(command, 0)).machine !== "new") gateway.apply(command);
+        else gateway.refused(entrySession(command, 0), entrySequence(command, 0), refusal);
+      }
+      clock.advance(50);
+    }
+  }
+
+  test.each([
+    [{}, "notDone"],
+    [{ requestId: "used before" }, "unknown"],
+  ])("ends as NOT_READY, and holds up no later command: %j", async (call, outcome) => {
+    const it = await opened();
+    const refused = rejectionOf(run(it, "pay", call, "new"));
+    void run(it, "later");
+    it.clock.tick();
+    it.session.interrupted();
+    it.clock.tick();
+    serve(it);
+    expect(texts(it.gateway.applied)).toEqual(["later"]);
+    expect(await refused).toMatchObject({ code: "NOT_READY", outcome });
+  });
+
+  test("keeps its sequence if its caller has left, so that a retry learns that it was not done", async () => {
+    const it = await opened();
+    const left = rejectionOf(run(it, "pay", { timeoutMs: 10 }, "new"));
+    // This one gives its sequence back.
+    void rejectionOf(run(it, "waits", {}, "new"));
+    it.clock.advance(20);
+    serve(it);
+    void run(it, "later");
+    serve(it);
+    expect(texts(it.gateway.applied)).toEqual(["later"]);
+    const retry = run(it, "pay", { requestId: (await left).requestId! }, "new");
+    expect(await rejectionOf(retry)).toMatchObject({ code: "REJECTED", outcome: "notDone" });
+  });
 });
 
 test("a retry by id is sent as long as any of its callers waits, and no longer", async () => {

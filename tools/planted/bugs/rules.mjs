@@ -47,6 +47,16 @@ export const rulesBugs = [
   },
   {
     pitfall: 72,
+    bug: "a command that waits for an upgrade holds up its session",
+    file: "src/faces/session/session-client.ts",
+    text: "if (lacking.length > 0) pending.withdraw(",
+    becomes: "if (false) pending.withdraw(",
+    unseen: "simulated agents all have the same machines",
+    test: "src/faces/session/session-refusals.test.ts",
+    title: "keeps its sequence if its caller has left, so that a retry learns that it was not done",
+  },
+  {
+    pitfall: 72,
     bug: "what a member said counts for ever",
     file: "src/driver/rules.ts",
     text: "if (!up) this.#answers.delete(peer);",
