@@ -194,7 +194,8 @@ export class SessionClient implements CommandOwner {
       pending.resolve(unlessLeader.value);
       this.#abandon(pending);
     } else if (canEnd && lacking.length > 0) {
-      this.#reject(pending, notYetError(lacking));
+      const { outcome } = pending;
+      this.#reject(pending, errorForCall(notYetError(lacking), outcome, pending.idFor(outcome)));
       this.#abandon(pending);
     } else {
       if (lacking.length > 0) pending.withdraw(this.#encoder.filler(), notYetError(lacking));

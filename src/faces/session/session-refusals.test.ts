@@ -536,6 +536,13 @@ describe("a command that an agent refuses for good, after it may have been appen
     expect(await refused).toMatchObject({ code: "NOT_READY", outcome });
   });
 
+  test("may have been appended by an earlier call with its request id", async () => {
+    const it = await opened();
+    const refused = rejectionOf(run(it, "pay", { requestId: "r" }, "new"));
+    serve(it);
+    expect(await refused).toMatchObject({ code: "NOT_READY", outcome: "unknown", requestId: "r" });
+  });
+
   test("keeps its sequence if its caller has left, so that a retry learns that it was not done", async () => {
     const it = await opened();
     const left = rejectionOf(run(it, "pay", { timeoutMs: 10 }, "new"));
