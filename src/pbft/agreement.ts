@@ -3,7 +3,7 @@
  * can then re-propose it. It is *decided* once a quorum committed it. Votes for later views are kept, and count once this
  * member enters those views.
  */
-import { type RecordNumber, type Sequence } from "../core/index.ts";
+import { type Micros, type RecordNumber, type Sequence } from "../core/index.ts";
 import { reportConflictingVotes, sendConflictingPrePrepare } from "./equivocation.ts";
 import type { Commit, Decision, ReplicaIndex, Prepare, SequenceVote } from "./messages.ts";
 import { persist } from "./records.ts";
@@ -96,8 +96,12 @@ function checkDecided(state: PbftState, slot: Slot): void {
   if (agreed === undefined) return;
   const { view, digest } = agreed.vote;
   const batch = slot.batchWith(digest, state.digests);
-  if (batch === undefined) return;
-  slot.decision = { sequence: slot.sequence, view, batch, commits: agreed.proof };
+  if (batch !== undefined) slot.decision = { sequence: slot.sequence, view, batch, commits: agreed.proof };
+  else if (!state.isActive && slot.sequence > state.executed) {
+    // We may have left our view alone, and then accept no batch. Our status gets us the decision, so it must not back off (B33).
+    state.statusPause = state.statusInterval;
+    state.statusDue = Math.min(state.statusDue, state.now.monotonic + state.statusInterval) as Micros;
+  }
 }
 
 export function isProven(state: PbftState, { sequence, view, batch, commits }: Decision): boolean {

@@ -4,6 +4,7 @@ import { bytesOf, isCheckpoint, paddingNumber, runOfBatch, stampOf } from "./bat
 import { nextDecision } from "./agreement.ts";
 import type { Decision } from "./messages.ts";
 import { bytesInTime, partWithin } from "./pace.ts";
+import { holdsRequests, sendHeldRequests } from "./proposals.ts";
 import { persistExecuted } from "./records.ts";
 import { bringsRules } from "./rules.ts";
 import type { PbftState } from "./state.ts";
@@ -30,6 +31,7 @@ export function execute(state: PbftState, decision: Decision): void {
   const run = runOfBatch(batch, stamp, state.checksum);
   const record = { kind: "executed", decision, stamp, ...(run !== undefined && { run }) } as const;
   persistExecuted(state, record, isLast);
+  const heldRequests = holdsRequests(state);
   if (batch.requests.some(({ number }, at) => number !== paddingNumber && !stamp.repeated.includes(at))) {
     state.progressAt = state.now.monotonic;
     const isYoung = state.progressAt - state.viewSince < youngViewTimeouts * state.baseViewChangeTimeout;
@@ -51,4 +53,5 @@ export function execute(state: PbftState, decision: Decision): void {
   }
   for (const request of batch.requests) state.requests.executed(request);
   if (isLast) state.requests.forgetExecuted(state.numbers);
+  if (heldRequests && !holdsRequests(state)) sendHeldRequests(state);
 }

@@ -108,8 +108,20 @@ function mayBeSent(state: PbftState, { proposer, number }: Request): boolean {
   return number <= state.numbersDurable;
 }
 
+/** During a view change, new requests wait for the next primary. */
+export function holdsRequests({ isActive, progressAt, viewSince }: PbftState): boolean {
+  return !isActive && progressAt <= viewSince;
+}
+
+/** The others go on without us, so the next primary may never come (B27). */
+export function sendHeldRequests(state: PbftState): void {
+  for (const waiting of state.requests.of(state.place)) {
+    if (waiting.since >= state.viewSince && mayBeSent(state, waiting.request)) passToPrimary(state, waiting);
+  }
+}
+
 function passToPrimary(state: PbftState, waiting: WaitingRequest): void {
-  if (!state.isActive && state.progressAt <= state.viewSince) return;
+  if (holdsRequests(state)) return;
   // If the others have decided more since we left their view, they may still be in it: send to its primary (B27).
   const primary = primaryOf(state, state.isActive ? state.view : ((state.view - 1) as Term));
   if (state.isPrimary) state.requests.enqueue(waiting);

@@ -4,12 +4,12 @@
  */
 import { describe, expect, test } from "vitest";
 import { limits } from "../core/limits.ts";
-import { createOutbox, type LogIndex, type Micros, type Term } from "../core/index.ts";
+import { createOutbox, type LogIndex, type Micros, type Sequence, type Term } from "../core/index.ts";
 import { stampOf } from "./batches.ts";
 import type { Batch, PbftProtocol, Request, Stamp } from "./messages.ts";
 import { RequestNumbers } from "./request-numbers.ts";
 import { Requests } from "./requests.ts";
-import { forwardAfterMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
+import { forwardAfterMs, statusMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 import { status } from "./test-messages.ts";
 
 const answered = (member: TestMember): number =>
@@ -265,14 +265,45 @@ describe("B21: large writes", () => {
   });
 });
 
-test("B27: a member that has left its view alone sends its requests to that view's primary at once", () => {
-  const member = TestMember.woken();
-  member.propose("first");
-  member.advance(viewChangeTimeoutMs).receive(2, status({ complains: true }));
-  const decisions = [member.messages.decision(1, member.batch("other"), [0, 2, 3])];
-  member.advance(1).receive(2, { kind: "decisions", decisions }).clearSent().propose("second");
-  expect(member.core.role).toBe("candidate");
-  expect(member.sentOf("request", 0)).toHaveLength(1);
+describe("a member that has left its view alone", () => {
+  function alone(): TestMember {
+    const member = TestMember.woken();
+    member.propose("first");
+    member.advance(viewChangeTimeoutMs).receive(2, status({ complains: true }));
+    expect(member.core.role).toBe("candidate");
+    return member;
+  }
+  function learnDecision(member: TestMember): TestMember {
+    const decisions = [member.messages.decision(1, member.batch("other"), [0, 2, 3])];
+    return member.advance(1).clearSent().receive(2, { kind: "decisions", decisions });
+  }
+
+  test("B27: sends its requests to that view's primary at once", () => {
+    const member = learnDecision(alone());
+    member.propose("second");
+    expect(member.sentOf("request", 0)).toHaveLength(1);
+  });
+
+  test("B27: sends the requests that it has held back, once it sees that the others go on", () => {
+    const member = alone().clearSent();
+    for (let count = 0; count < 20; count++) member.propose("held");
+    expect(member.sentOf("request")).toEqual([]);
+    expect(learnDecision(member).sentOf("request", 0)).toHaveLength(20);
+  });
+
+  test.each([
+    [[0, 2, 3], 1],
+    [[0, 2], 0],
+  ])("B33: asks soon for a decision, however long it was idle: commits of %j", (places, asks) => {
+    const member = alone().advance(60_000);
+    while (member.sentOf("status").length > 0) member.clearSent().advance(statusMs);
+    const batch = member.batch("other");
+    for (const place of places) member.receive(place, member.messages.commit(place, 1, batch));
+    expect(member.advance(statusMs).sentOf("status", 0)).toHaveLength(asks);
+    // The answers show who has the decision. It asks that member with its next status.
+    member.receive(2, status({ executed: 1 as Sequence })).advance(2 * statusMs);
+    expect(member.sentOf("decisionsRequest", 2)).toHaveLength(asks);
+  });
 });
 
 test("a primary orders the reads that have gathered as soon as the read before them is executed", () => {
