@@ -166,12 +166,12 @@ export class KeepAlive {
    */
   endWith<T>(because: string, giveBack: () => T): T {
     const session = this.#wasSignalRead ? this.#options.client.session : undefined;
-    session?.hold();
+    session?.hold(this);
     try {
       return giveBack();
     } finally {
       this.end(because);
-      session?.release();
+      session?.release(this);
     }
   }
 

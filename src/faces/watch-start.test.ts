@@ -9,6 +9,8 @@ import { systemClock } from "../platform/clock.ts";
 import { WatchStart } from "./watch-start.ts";
 import { GroupClient } from "./group-client.ts";
 import { mapFace } from "./map-face.ts";
+import { LastSeen } from "./session/last-seen.ts";
+import { opened, run, texts } from "./session/test-session.ts";
 import { retryDelayMs } from "./session/retransmitter.ts";
 import type { NowResult } from "../net/gateway.ts";
 import { GroupHub } from "../agent/group-hub.ts";
@@ -49,6 +51,26 @@ test("a watch made without a leader reports everything proposed from then on", a
   clock.advance(retryDelayMs.backOffMin);
   await new Promise<void>((resolve) => void beginning.find(resolve));
   expect(beginning.index).toBe(51);
+});
+
+test("watches that begin one after the other hold back only the commands that follow them", async () => {
+  const it = await opened();
+  const { clock, gateway, session } = it;
+  const client = { clock, gateway, session, lastSeen: new LastSeen() } as unknown as GroupClient;
+  const step = (): string[] => {
+    clock.advance(2);
+    gateway.deliverAll();
+    return texts(gateway.applied);
+  };
+  for (const text of ["one", "two"]) {
+    void new WatchStart(client, undefined);
+    void run(it, text);
+    expect(step()).toEqual([]);
+  }
+  gateway.nows[0]!({ kind: "now", index: 9 });
+  expect(step()).toEqual(["one"]);
+  gateway.nows[1]!({ kind: "now", index: 9 });
+  expect(step()).toEqual(["one", "two"]);
 });
 
 test.each(["request", "pause"])(

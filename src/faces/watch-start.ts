@@ -41,7 +41,7 @@ export class WatchStart {
     this.index = from ?? (seen === undefined ? undefined : seen + 1);
     if (this.index !== undefined || signal?.aborted === true) return;
     // Hold back this client's commands until we know the index, or the watch would miss them.
-    client.session.hold();
+    client.session.hold(this);
     listenToAbort(signal, this);
     this.#ask(new WeakRef(ofReader));
   }
@@ -53,7 +53,7 @@ export class WatchStart {
 
   #end(): void {
     stopListeningToAbort(this.#signal, this);
-    if (this.#client.closedBecause === undefined) this.#client.session.release();
+    if (this.#client.closedBecause === undefined) this.#client.session.release(this);
   }
 
   /** Calls back once `index` is known. */

@@ -13,6 +13,24 @@ export class CommandQueue {
   #left = 0;
   /** How many of the commands end a claim. */
   #endingCount = 0;
+  /** For each holder, oldest first: commands that were called from this time on must wait. */
+  readonly #holds = new Map<object, number>();
+
+  get isHeld(): boolean {
+    return this.#holds.size > 0;
+  }
+
+  /**
+   * Holds back commands until `release`. A further hold does not concern the commands before it. Otherwise a stream of holds that
+   * overlap would let none through.
+   */
+  hold(by: object, nowMs: number): void {
+    this.#holds.set(by, this.isHeld ? nowMs : Number.NEGATIVE_INFINITY);
+  }
+
+  release(by: object): void {
+    this.#holds.delete(by);
+  }
 
   /** The number of commands whose callers still wait. */
   get count(): number {
@@ -58,10 +76,12 @@ export class CommandQueue {
     return next;
   }
 
+  /** Undefined if there is no command, or the next one is held. */
   peek(): PendingCommand | undefined {
     while (this.#front.count > 0) {
       const pending = this.#front.peek();
-      if (!pending.settled) return pending;
+      if (!pending.settled)
+        return this.isHeld && pending.calledAtMs >= this.#holds.values().next().value! ? undefined : pending;
       this.#take();
       this.#left -= 1;
     }

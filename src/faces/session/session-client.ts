@@ -94,8 +94,6 @@ export class SessionClient implements CommandOwner {
   /** See `#probe`. It falls with each batch, so that we ignore the answers to probes that were sent before it. */
   #probeSequence = Number.MAX_SAFE_INTEGER;
   #heardMs = 0;
-  /** How many calls of `hold` have not been released. */
-  #holds = 0;
   #closed: QuorateError | undefined;
   readonly #budget: SendBudget;
   readonly #flushNow = (): void => this.#flush();
@@ -148,14 +146,14 @@ export class SessionClient implements CommandOwner {
     return [...this.#window.from(0)].some((one) => one.requestId === requestId && one.willBeApplied);
   }
 
-  /** Holds back commands that were not sent yet, until `release` was called as often. */
-  hold(): void {
-    this.#holds += 1;
+  /** Holds back commands that were not sent yet, until `release`. */
+  hold(by: object): void {
+    this.#queue.hold(by, this.#clock.nowMs());
   }
 
-  release(): void {
-    this.#holds -= 1;
-    if (this.#holds === 0) this.#flushSoon();
+  release(by: object): void {
+    this.#queue.release(by);
+    this.#flushSoon();
   }
 
   // ── events of the gateway ──
@@ -258,7 +256,7 @@ export class SessionClient implements CommandOwner {
     );
     if (pending.burst !== undefined) pending.deadlineMs = extendedDeadline(pending.burst, answeredMs);
     if (pending.deadlineMs > nowMs) return this.#waiters.add(pending, nowMs);
-    const isSending = this.#session !== 0 && this.#holds === 0;
+    const isSending = this.#session !== 0 && !this.#queue.isHeld;
     const refusal = this.#session === 0 ? this.#pool.refusal : undefined;
     const error = timeoutError(pending, this.#gateway, refusal, isSending);
     if (pending.outlivesTimeout) pending.goOnWithoutCaller(error);
@@ -448,7 +446,7 @@ export class SessionClient implements CommandOwner {
 
   /** Sends as many queued commands as fit into the window. Returns their number. */
   #send(): number {
-    if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
+    if (this.#retransmitter.isBackingOff) return 0;
     const batch: PendingCommand[] = [];
     const nowMs = this.#clock.nowMs();
     while (!this.#window.isFull) {
