@@ -9,6 +9,7 @@ import { shown } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { asNotDone, closedError, hasUnknownOutcome, silenceMsMax, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
+import { backOffAfterLateGrant } from "./late-grants.ts";
 import {
   checkSignal,
   checkTimeoutMs,
@@ -49,6 +50,7 @@ export class Claim {
   /** Infinity without a `timeoutMs`. */
   readonly #deadlineMs: number;
   #isAnswered = false;
+  #lateGrants = 0;
   /** Its repeated requests keep a place in line, so they overtake. Those for a gate must not: one may follow a `withdraw` that still waits. */
   hasLine = false;
 
@@ -93,6 +95,12 @@ export class Claim {
     const { answer, index, waitedMs } = await this.send<T>(command, details, call);
     this.#isAnswered = true;
     return { answer, index, askedAtMs: calledAtMs + waitedMs };
+  }
+
+  /** Await this before you ask again after a grant that came too late. */
+  backOff(): Promise<void> {
+    this.#lateGrants += 1;
+    return backOffAfterLateGrant(this.table.client, this.#lateGrants, this.leftMs, this.signal);
   }
 
   /** The wait ends with the answer at this index. Polls don't update `lastSeen`, so we do: the caller's next watch begins there. */

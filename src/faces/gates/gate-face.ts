@@ -334,6 +334,7 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
         if (hold?.isOver === false) return hold.run(args, run);
         // The client closes, or the answer took so long that the gate may be in doubt. Nothing was done yet, so withdraw.
         await table.client.finishBeforeClosing(claim.giveUp("withdraw"));
+        await claim.backOff();
         break;
       }
       case "inDoubt": {
@@ -347,11 +348,8 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
       }
       case "asking": {
         const { approvals } = answer;
-        return {
-          kind: "asked",
-          missing: missingApprovers(approvals),
-          needed: approvals.needed - approvals.given.length,
-        };
+        const needed = approvals.needed - approvals.given.length;
+        return { kind: "asked", missing: missingApprovers(approvals), needed };
       }
       case "uncertified":
         return { kind: "asked", missing: answer.from, needed: answer.needed, statements: answer.because };

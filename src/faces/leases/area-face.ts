@@ -159,6 +159,7 @@ async function take(
           const lease = new HeldLease(claim, 1, { token: answer.token, place: 0, index, askedAtMs });
           // If the answer took so long that the areas may be free again, ask again.
           if (!lease.isOver) return { kind: "held", lease: Object.assign(lease, { areas }) };
+          await claim.backOff();
           break;
         }
         case "busy":

@@ -170,6 +170,7 @@ class Acquisition {
       for (;;) {
         const reply = this.#replyIn(await this.#ask(this.#waitMs));
         if (reply?.kind === "held") return reply.lease;
+        if (reply === undefined) await claim.backOff();
         if (reply?.kind !== "waiting") continue;
         line = lines.getOrInsertComputed(claim.name, (name) => new LeaseLine(name));
         const lease = await this.#waitIn(line, reply);
@@ -192,6 +193,7 @@ class Acquisition {
       for (;;) {
         const found = this.#replyIn(await this.#ask(0));
         if (found !== undefined) return found;
+        await this.#claim.backOff();
       }
     });
     if (reply.kind === "held") return reply;

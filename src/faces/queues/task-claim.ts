@@ -6,6 +6,7 @@ import { closedError, hasUnknownOutcome } from "../call.ts";
 import { DuePacer } from "./due-pacer.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "../keep-alive.ts";
+import { backOffAfterLateGrant } from "../late-grants.ts";
 import {
   type CheckedCall,
   checker,
@@ -129,6 +130,7 @@ export class TaskClaim<V extends Json> {
     const pauseMs = Math.min(workerCheckMs, Math.max(ttlMs, clockTickMs));
     let mustAsk = true;
     let wasNotified = false;
+    let lateGrants = 0;
     let pacer: DuePacer | undefined;
     for (;;) {
       const leftMs = deadlineMs - clock.nowMs();
@@ -147,11 +149,14 @@ export class TaskClaim<V extends Json> {
         // The caller has left, or the answer took so long that another worker may have the task. Return it at once, so
         // that no worker waits for it to expire.
         await task.decline();
+        lateGrants += 1;
+        await backOffAfterLateGrant(this.#table.client, lateGrants, deadlineMs - clock.nowMs(), signal);
         // There is a task, so don't report none while the group still has time to answer.
         mustAsk = !signal.aborted && clock.nowMs() < deadlineMs + this.#answerTimeoutMs;
         continue;
       }
       mustAsk = false;
+      lateGrants = 0;
       const restMs = deadlineMs - clock.nowMs();
       if (restMs <= 0) return undefined;
       pacer ??= new DuePacer(clock);
