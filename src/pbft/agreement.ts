@@ -97,11 +97,16 @@ function checkDecided(state: PbftState, slot: Slot): void {
   const { view, digest } = agreed.vote;
   const batch = slot.batchWith(digest, state.digests);
   if (batch !== undefined) slot.decision = { sequence: slot.sequence, view, batch, commits: agreed.proof };
-  else if (!state.isActive && slot.sequence > state.executed) {
-    // We may have left our view alone, and then accept no batch. Our status gets us the decision, so it must not back off (B33).
-    state.statusPause = state.statusInterval;
-    state.statusDue = Math.min(state.statusDue, state.now.monotonic + state.statusInterval) as Micros;
-  }
+  else if (!state.isActive && slot.sequence > state.executed) sendStatusSoon(state);
+}
+
+/** We may have left our view alone, and then accept no batch. Only our status gets us the decision (B33). */
+function sendStatusSoon(state: PbftState): void {
+  // Once we know whom to ask, the answer may be on a slow link, and each status would ask for another copy.
+  const ahead = state.others.filter(({ status }) => (status?.executed ?? 0) > state.executed);
+  if (ahead.length >= state.quorum.weak) return;
+  state.statusPause = state.statusInterval;
+  state.statusDue = Math.min(state.statusDue, state.now.monotonic + state.statusInterval) as Micros;
 }
 
 export function isProven(state: PbftState, { sequence, view, batch, commits }: Decision): boolean {

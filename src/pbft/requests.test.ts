@@ -304,6 +304,18 @@ describe("a member that has left its view alone", () => {
     member.receive(2, status({ executed: 1 as Sequence })).advance(2 * statusMs);
     expect(member.sentOf("decisionsRequest", 2)).toHaveLength(asks);
   });
+
+  test("B33: does not ask for a copy at each new decision, while an answer may be on its way", () => {
+    const member = alone();
+    for (const place of [0, 2]) member.receive(place, status({ executed: 1 as Sequence }));
+    member.advance(60_000).clearSent();
+    for (let sequence = 1; sequence <= 4; sequence++) {
+      const batch = member.batch("other");
+      for (const place of [0, 2, 3]) member.receive(place, member.messages.commit(place, sequence, batch));
+      member.advance(statusMs);
+    }
+    expect(member.sentOf("decisionsRequest").length).toBeLessThanOrEqual(1);
+  });
 });
 
 test("a primary orders the reads that have gathered as soon as the read before them is executed", () => {
