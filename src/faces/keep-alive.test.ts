@@ -41,6 +41,19 @@ it("S19: gains no time from a renewal that is answered after the end", async () 
   expect(held.remainingMs).toBe(0);
 });
 
+it("holds back its release until all listeners have run, even if one of them releases again", () => {
+  const { client, held } = holding();
+  const holds = new Set<object>();
+  vi.spyOn(client.session, "hold").mockImplementation((by) => void holds.add(by));
+  vi.spyOn(client.session, "release").mockImplementation((by) => void holds.delete(by));
+  const release = (): void => held.endWith("was released", () => {});
+  const counts: number[] = [];
+  held.signal.addEventListener("abort", release);
+  held.signal.addEventListener("abort", () => counts.push(holds.size));
+  release();
+  expect([...counts, holds.size]).toEqual([1, 0]);
+});
+
 it("renews three times per TTL, even a short one", async () => {
   const { small, renew } = holding(300);
   await small.pass(1000);

@@ -166,12 +166,14 @@ export class KeepAlive {
    */
   endWith<T>(because: string, giveBack: () => T): T {
     const session = this.#wasSignalRead ? this.#options.client.session : undefined;
-    session?.hold(this);
+    // Not `this`: a listener may call us again.
+    const hold = {};
+    session?.hold(hold);
     try {
       return giveBack();
     } finally {
       this.end(because);
-      session?.release(this);
+      session?.release(hold);
     }
   }
 

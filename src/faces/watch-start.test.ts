@@ -63,7 +63,7 @@ test("watches that begin one after the other hold back only the commands that fo
     return texts(gateway.applied);
   };
   for (const text of ["one", "two"]) {
-    void new WatchStart(client, undefined);
+    expect(new WatchStart(client, undefined).index).toBeUndefined();
     void run(it, text);
     expect(step()).toEqual([]);
   }

@@ -34,6 +34,26 @@ describe("the command queue", () => {
     expect(Array.from({ length: 301 }, () => line.shift()).indexOf(ordinary)).toBe(position);
   });
 
+  test("does not hold a command again, if the next hold begins before it is sent", () => {
+    const [line, one, holder] = [new CommandQueue(), Object.assign(pending(), { calledAtMs: 1 }), {}];
+    line.push(one);
+    line.hold(holder, 2);
+    expect(line.peek()).toBeUndefined();
+    line.release(holder, 3);
+    line.hold(holder, 3);
+    expect(line.peek()).toBe(one);
+  });
+
+  test("lets an older command pass a renewal that is held", () => {
+    const [line, one, first] = [new CommandQueue(), Object.assign(pending(), { calledAtMs: 1 }), {}];
+    line.hold(first, 0);
+    line.push(one);
+    line.hold({}, 2);
+    line.push(Object.assign(pending(), { overtakes: true, calledAtMs: 3 }));
+    line.release(first, 4);
+    expect([line.shift(), line.shift()]).toEqual([one, undefined]);
+  });
+
   test("keeps no command once the last caller has left", () => {
     const [line, one] = [new CommandQueue(), pending()];
     line.push(one);

@@ -15,20 +15,22 @@ export class CommandQueue {
   #endingCount = 0;
   /** For each holder, oldest first: commands that were called from this time on must wait. */
   readonly #holds = new Map<object, number>();
+  #releasedMs = Number.NEGATIVE_INFINITY;
 
   get isHeld(): boolean {
     return this.#holds.size > 0;
   }
 
   /**
-   * Holds back commands until `release`. A further hold does not concern the commands before it. Otherwise a stream of holds that
-   * overlap would let none through.
+   * Holds back commands until `release`. A command that has waited for one hold does not wait for a later one. Otherwise a stream of
+   * holds would let none through.
    */
   hold(by: object, nowMs: number): void {
-    this.#holds.set(by, this.isHeld ? nowMs : Number.NEGATIVE_INFINITY);
+    this.#holds.set(by, this.isHeld ? nowMs : this.#releasedMs);
   }
 
-  release(by: object): void {
+  release(by: object, nowMs: number): void {
+    this.#releasedMs = nowMs;
     this.#holds.delete(by);
   }
 
@@ -44,7 +46,8 @@ export class CommandQueue {
 
   get #front(): Queue<PendingCommand> {
     if (this.#overtaking.count === 0) return this.#items;
-    if (this.#overtakenCount < overtakesInRowMax || this.#items.count === 0) return this.#overtaking;
+    const yields = this.#overtakenCount >= overtakesInRowMax || this.#isHeldBack(this.#overtaking.peek());
+    if (!yields || this.#items.count === 0) return this.#overtaking;
     // We yield only to an older command: a release must not pass the last request of its claim.
     return this.#items.peek().calledAtMs < this.#overtaking.peek().calledAtMs
       ? this.#items
@@ -80,12 +83,15 @@ export class CommandQueue {
   peek(): PendingCommand | undefined {
     while (this.#front.count > 0) {
       const pending = this.#front.peek();
-      if (!pending.settled)
-        return this.isHeld && pending.calledAtMs >= this.#holds.values().next().value! ? undefined : pending;
+      if (!pending.settled) return this.#isHeldBack(pending) ? undefined : pending;
       this.#take();
       this.#left -= 1;
     }
     return undefined;
+  }
+
+  #isHeldBack({ calledAtMs }: PendingCommand): boolean {
+    return this.isHeld && calledAtMs >= this.#holds.values().next().value!;
   }
 
   #take(): PendingCommand {

@@ -152,7 +152,7 @@ export class SessionClient implements CommandOwner {
   }
 
   release(by: object): void {
-    this.#queue.release(by);
+    this.#queue.release(by, this.#clock.nowMs());
     this.#flushSoon();
   }
 
