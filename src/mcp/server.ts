@@ -212,7 +212,10 @@ function hintFor({ code, outcome, hint }: QuorateError, tool: Tool): string {
     return `${gateTools.includes(tool) ? "Don't run the action now" : "Nothing was done"}. Call again to wait longer.`;
   if (outcome === "unknown" && gateTools.includes(tool))
     return "Don't run the action now. Ask the user to check what was done, and to look at: quorate gates";
-  return outcome === "unknown" ? "It may have taken effect: call who to find out." : hint;
+  // The remedy for `NOT_READY` is an upgrade, whatever an earlier call with the same request id did.
+  return outcome === "unknown" && code !== "NOT_READY"
+    ? "It may have taken effect: call who to find out."
+    : hint;
 }
 
 /** A text that was cut may end in half an emoji. Strict JSON parsers refuse the whole message for that. */
