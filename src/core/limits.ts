@@ -288,6 +288,8 @@ const declared = {
   clientExtraRequestsMax: 1024,
   /** agent: Clients of one agent, and as many again over HTTP. It turns a further one away with `OVERLOADED`, and the client tries the next agent. */
   clientConnectionsMax: 1024,
+  /** agent: Open HTTP requests with `wait` for a lease, areas, a gate or a task. More get 429, so that holders find a connection to renew and release. */
+  httpWaitersMax: 1000,
   /** Connections that have not completed the handshake. One more closes the oldest. A pool may open all its connections before it uses one. */
   strangersMax: 1024,
   /** wire: A longer frame before the handshake is complete closes the connection. */

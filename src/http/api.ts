@@ -6,6 +6,7 @@ import * as v from "valibot";
 import type { AgentRuntime } from "../agent/agent.ts";
 import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
+import { limits } from "../core/limits.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { compactedError } from "../faces/stream.ts";
 import { clusterIdText, shortIdOf } from "../files/cluster-id.ts";
@@ -48,13 +49,15 @@ export interface Caller {
   readonly client: ClientId;
   /** Aborts when the connection closes. */
   readonly gone: AbortSignal;
+  /** The responses of all clients of this agent that wait to acquire something. */
+  readonly waiters: Set<ServerResponse>;
 }
 
 /** Never rejects. */
 export async function answer(
   request: IncomingMessage,
   response: ServerResponse,
-  { agent, callers, client, gone }: Caller,
+  { agent, callers, client, gone, waiters }: Caller,
 ): Promise<void> {
   const pinned = new PinnedGroups();
   let used: CallerGroup | undefined;
@@ -79,6 +82,7 @@ export async function answer(
     const canWait = mayWait(route, request, query);
     if (mayHaveLeft(route, request, canWait)) await nextPoll();
     if (canWait && !closeOnHalfClose(response)) return;
+    if (waitsInLine(route, query)) addWaiter(waiters, response);
     const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
     const call = {
@@ -115,6 +119,7 @@ export async function answer(
   } catch (error) {
     if (!gone.aborted) refuse(response, error);
   } finally {
+    waiters.delete(response);
     pinned.release();
   }
 }
@@ -205,6 +210,20 @@ function mayHaveLeft(route: Route, request: IncomingMessage, canWait: boolean): 
   if (acquires(route)) return true;
   // A new connection may have waited in the listen queue until its client gave up.
   return canWait && request.socket.bytesWritten === 0;
+}
+
+function waitsInLine(route: Route, query: Readonly<Record<string, unknown>>): boolean {
+  return acquires(route) && Number(query["wait"]) > 0;
+}
+
+function addWaiter(waiters: Set<ServerResponse>, response: ServerResponse): void {
+  if (waiters.size >= limits.httpWaitersMax)
+    throw notDone(
+      "OVERLOADED",
+      `${waiters.size} requests wait here already.`,
+      "Use another agent, or try again later.",
+    );
+  waiters.add(response);
 }
 
 function acquires({ query = {} }: Route): boolean {

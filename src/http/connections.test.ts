@@ -169,6 +169,23 @@ test("a pool may open connections up to the limit before it uses any", async () 
   await Promise.all(pool.map(async (client) => client.reads('"agent":"a"')));
 });
 
+test("waiters for a lease leave connections for its holder", async () => {
+  const agent = await runningAgent();
+  await agent.ask("PUT", "/v1/leases/taken?claim=holder");
+  const wait = health.replace("GET /healthz", "PUT /v1/leases/taken?wait=10m");
+  const waiting = async (): Promise<unknown> => (await agent.ask("GET", "/v1/leases/taken"))["waiting"];
+  const clients: Client[] = [];
+  while (clients.length < limits.httpWaitersMax) {
+    clients.push(...Array.from({ length: 250 }, () => new Client(agent, wait)));
+    await expect.poll(waiting, { timeout: 10_000 }).toBe(clients.length);
+  }
+  await new Client(agent, wait).reads("429 Too Many Requests");
+  expect(await agent.ask("DELETE", "/v1/leases/taken?claim=holder")).toMatchObject({ released: true });
+  // The next holder has its answer, so there is room again.
+  await until(() => clients.some(({ text }) => text.includes("200 OK")), "a waiter gets the lease");
+  expect(await agent.ask("PUT", "/v1/leases/free?wait=1s")).toMatchObject({ status: 200 });
+});
+
 test("at the connection limit, idle ones are closed; if all are busy, a new client gets 429", async () => {
   const agent = await runningAgent();
   const openMax = limits.clientConnectionsMax;

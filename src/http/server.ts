@@ -41,7 +41,7 @@ interface HttpConnection {
 
 /** Returns a function that accepts a connection. While there are no connections, the server keeps no timer. */
 export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visitor) => void {
-  const callers = new Callers(agent);
+  const shared = { agent, callers: new Callers(agent), waiters: new Set<ServerResponse>() };
   const connections = new Map<Socket, HttpConnection>();
   const inBatch = batching(agent);
   const options = {
@@ -59,7 +59,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
       if (request.socket.destroyed) return;
       if (isForPage(request)) return void sendPage(request, response);
       watch(connection, client, request.socket, agent);
-      void answer(request, response, { agent, callers, client, gone: connection.gone.signal });
+      void answer(request, response, { client, gone: connection.gone.signal, ...shared });
     };
     const client = foreignOrigin(request, connection) ?? identify(request, connection.visitor, agent);
     if (client instanceof Promise) void client.then(go);
