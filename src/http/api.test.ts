@@ -211,28 +211,47 @@ test("long polls end when their time is over, also after a garbage collection", 
   await Promise.all(["/v1/map", "/v1/decisions", "/v1/shared"].map(poll));
 });
 
-test.each([
+describe.each([
   ["/v1/leases/left", undefined],
   ["/v1/areas", { areas: ["left"] }],
-])("a client that leaves while it waits for %s without a claim leaves the line, too", async (path, body) => {
-  const { claim } = await agent.ask("PUT", `${path}?as=ann`, body);
+])("a client that waits for %s", (path, body) => {
   const waiters = async (): Promise<unknown> => {
     const { waiting, holders } = await agent.ask("GET", path);
     return waiting ?? (holders as unknown[]).length - 1;
   };
-  const leaving = new AbortController();
-  const asked = fetch(`${agent.url}${path}?as=bob&wait=60s`, {
-    method: "PUT",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify(body ?? null),
-    signal: leaving.signal,
+  async function joinAndHangUp(query: string, place: number): Promise<void> {
+    const leaving = new AbortController();
+    const asked = fetch(`${agent.url}${path}?${query}&wait=60s`, {
+      method: "PUT",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body ?? null),
+      signal: leaving.signal,
+    });
+    await expect.poll(waiters, { timeout: 5000 }).toBe(place);
+    leaving.abort();
+    await expect(asked).rejects.toThrow("aborted");
+  }
+
+  test("without a claim leaves the line when it hangs up", async () => {
+    const { claim } = await agent.ask("PUT", `${path}?as=ann`, body);
+    await joinAndHangUp("as=bob", 1);
+    // Otherwise it would keep its place for ten seconds.
+    await expect.poll(waiters, { timeout: 5000 }).toBe(0);
+    await agent.ask("DELETE", `${path}?claim=${String(claim)}`);
   });
-  await expect.poll(waiters, { timeout: 5000 }).toBe(1);
-  leaving.abort();
-  await expect(asked).rejects.toThrow("aborted");
-  // Otherwise it would keep its place for ten seconds.
-  await expect.poll(waiters, { timeout: 5000 }).toBe(0);
-  await agent.ask("DELETE", `${path}?claim=${String(claim)}`);
+
+  test("is passed over once it has hung up, or its wait has ended", async () => {
+    await agent.ask("PUT", `${path}?claim=holder`, body);
+    await joinAndHangUp("claim=left", 1);
+    for (const query of ["", "&claim=refused"])
+      expect(await agent.ask("PUT", `${path}?wait=1ms${query}`, body)).toMatchObject({ status: 409 });
+    const there = agent.ask("PUT", `${path}?claim=there&wait=1m`, body);
+    await expect.poll(waiters, { timeout: 5000 }).toBe(4);
+    await agent.ask("DELETE", `${path}?claim=holder`);
+    expect(await waiters()).toBe(0);
+    expect(await there).toMatchObject({ status: 200 });
+    await agent.ask("DELETE", `${path}?claim=there`);
+  });
 });
 
 test("wait=0s does not wait, and a task's id is a whole number", async () => {

@@ -2,13 +2,15 @@
 import * as v from "valibot";
 
 import { checkAreas, crowdedError, deadlockError, describeBlock } from "../faces/leases/area-face.ts";
+import { ordinaryCall } from "../faces/options.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer } from "../state/index.ts";
 import {
-  askUntil,
+  askInLine,
   checkedCall,
   claiming,
   keep,
+  keepPlaceHint,
   newClaim,
   waiterTtlMs,
   releaseOnFailure,
@@ -44,21 +46,18 @@ interface AreasBody {
 }
 
 async function acquire(request: Request<"", typeof claiming, typeof wanted>): Promise<AreasBody> {
-  const { query, body, group, signal } = request;
+  const { query, body, group } = request;
   const table = group().areas;
   const own = { areas: checkAreas(body.areas), claim: newClaim(query.claim), ttlMs: query.ttl };
   const { intent = "", shared = false } = body;
   const nameless = !("as" in query) || query.as === undefined;
   const argument = { ...own, intent, shared, nameless, waitMs: query.wait === undefined ? 0 : waiterTtlMs };
-  const asking = askUntil(
-    table,
-    areaTopic(own.claim),
-    async () => table.commandWithClaim<AreaAnswer>("acquire", argument, checkedCall(request)),
-    (told) =>
+  const asking = askInLine<AreaAnswer>(request, table, areaTopic(own.claim), {
+    argument,
+    dueMsOf: (told) =>
       told.kind === "waiting" ? Math.min(...told.inTheWay.map((one) => one.remainingMs)) : undefined,
-    query.wait ?? 0,
-    signal,
-  );
+    markAway: async () => (await table.command<boolean>("away", { claim: own.claim }, ordinaryCall)).answer,
+  });
   const answer = await releaseOnFailure(table, query.claim, { claim: own.claim }, asking);
   if (answer.kind === "held") return { ...own, token: answer.token };
   if (answer.kind === "crowded") throw crowdedError();
@@ -67,7 +66,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
   const hint =
     kind === "busy"
       ? "Work on something else, or ask again with ?wait=20s to stand in line."
-      : `Ask again within ${waiterTtlMs / 1000} s with ?claim=${own.claim} to keep your place in line.`;
+      : keepPlaceHint(own.claim);
   throw new HttpError("CONFLICT", describeBlock(found), hint, { claim: own.claim, ...found });
 }
 

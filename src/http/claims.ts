@@ -15,7 +15,7 @@ import type { DuePacer } from "../faces/queues/due-pacer.ts";
 import type { IndexedAnswer, Details, TableClient } from "../faces/table-client.ts";
 import type { RenewAnswer } from "../state/index.ts";
 import { optional, time, timeOrNone, withDefault, type QueryParameter } from "./query.ts";
-import type { CallRequest, Event } from "./route.ts";
+import type { CallRequest, Event, Request } from "./route.ts";
 import { claim } from "./shapes.ts";
 
 export const claiming: {
@@ -41,6 +41,10 @@ export const claiming: {
 
 /** How long the group keeps a place in line for a client that does not ask again. */
 export const waiterTtlMs = 10_000;
+
+export function keepPlaceHint(own: string): string {
+  return `Ask again within ${waiterTtlMs / 1000} s with ?claim=${own} to keep your place in line, unless your turn comes before that.`;
+}
 
 export function newClaim(given: string | undefined): string {
   return given ?? randomUUID();
@@ -95,6 +99,40 @@ export async function askUntil<Answer>(
     if (dueMs === undefined || leftMs <= 0) return answer;
     const timeoutMs = Math.min(leftMs, clockTickMs, pacer?.pauseMs(dueMs, leftMs, wasNotified) ?? dueMs + 1);
     wasNotified = await table.waitForNews(topic, index, { timeoutMs, signal });
+  }
+}
+
+interface InLine<Answer> {
+  /** Of the command `acquire`. */
+  readonly argument: Details;
+  /** See `askUntil`. */
+  readonly dueMsOf: (answer: Answer) => number | undefined;
+  /** Tells the group to pass over the claim until it asks again. Resolves to whether the claim is still in line. */
+  readonly markAway: () => Promise<boolean>;
+}
+
+/**
+ * Acquires a lease or areas, or waits in line for as long as the request asks. Afterwards we mark the claim as away, because its client
+ * may never ask again. It would then hold its grant unused until the next in line has given up too, and so on for ever.
+ */
+export async function askInLine<Answer>(
+  request: CallRequest & Pick<Request<"", typeof claiming>, "query">,
+  table: TableClient,
+  topic: string,
+  { argument, dueMsOf, markAway }: InLine<Answer>,
+): Promise<Answer> {
+  const { claim: given, wait } = request.query;
+  const ask = async () => table.commandWithClaim<Answer>("acquire", argument, checkedCall(request));
+  // A group under the first rules rejects the command.
+  const isStillInLine = async (): Promise<boolean> => markAway().catch(() => true);
+  try {
+    const answer = await askUntil(table, topic, ask, dueMsOf, wait ?? 0, request.signal);
+    // Its turn may have come just now.
+    return dueMsOf(answer) === undefined || (await isStillInLine()) ? answer : (await ask()).answer;
+  } catch (error) {
+    // A claim that we made up is released instead.
+    if (wait !== undefined && given !== undefined) void isStillInLine();
+    throw error;
   }
 }
 

@@ -2,13 +2,15 @@
 import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
-import type { CheckedCall } from "../faces/options.ts";
+import { type CheckedCall, ordinaryCall } from "../faces/options.ts";
 import { leaseTopic, type AcquireAnswer, type LeaseHolder, type ReleaseAnswer } from "../state/index.ts";
+import type { StayAnswer } from "../state/leases.ts";
 import {
-  askUntil,
+  askInLine,
   checkedCall,
   claiming,
   keep,
+  keepPlaceHint,
   newClaim,
   waiterTtlMs,
   releaseOnFailure,
@@ -99,7 +101,7 @@ async function renew(request: LeaseRequest, own: Renewal): Promise<LeaseBody> {
 }
 
 async function acquire(request: LeaseRequest): Promise<LeaseBody> {
-  const { path, query: asked, group, signal } = request;
+  const { path, query: asked, group } = request;
   const table = group().leases;
   const name = table.named(path.name);
   const own = newClaim(asked.claim);
@@ -107,23 +109,19 @@ async function acquire(request: LeaseRequest): Promise<LeaseBody> {
   if (asked.token !== undefined) return renew(request, { name, claim: own, token: asked.token, ttlMs });
   const waitMs = asked.wait === undefined ? 0 : waiterTtlMs;
   const argument = { name, claim: own, ttlMs, places: asked.places, waitMs };
-  const asking = askUntil(
-    table,
-    leaseTopic(name, own),
-    async () => table.commandWithClaim<AcquireAnswer>("acquire", argument, checkedCall(request)),
-    (told) => (told.kind === "waiting" ? told.remainingMs : undefined),
-    asked.wait ?? 0,
-    signal,
-  );
+  const away = { name, claims: [own], waitMs, away: true };
+  const asking = askInLine<AcquireAnswer>(request, table, leaseTopic(name, own), {
+    argument,
+    dueMsOf: (told) => (told.kind === "waiting" ? told.remainingMs : undefined),
+    markAway: async () =>
+      (await table.command<StayAnswer>("stay", away, ordinaryCall)).answer.gone.length === 0,
+  });
   const answer = await releaseOnFailure(table, asked.claim, { name, claim: own }, asking);
   if (answer.kind === "held") return { name, claim: own, token: answer.token, place: answer.place, ttlMs };
   const { kind, ...found } = answer;
   if (kind === "busy" || kind === "waiting") {
     const { holder: who, remainingMs } = answer;
-    const hint =
-      kind === "busy"
-        ? "Ask again with ?wait=20s to stand in line."
-        : `Ask again within ${waiterTtlMs / 1000} s with ?claim=${own} to keep your place in line.`;
+    const hint = kind === "busy" ? "Ask again with ?wait=20s to stand in line." : keepPlaceHint(own);
     const until = `for ${Math.ceil(remainingMs / 1000)} s unless it is renewed`;
     throw new HttpError("CONFLICT", `${who} holds ${name}, ${until}.`, hint, { claim: own, ...found });
   }

@@ -18,6 +18,8 @@ export interface AreaRequest {
   /** When it was last refreshed, and when it expires, by `TableClock.now`. */
   readonly heard: number;
   readonly until: number;
+  /** It waits, but nobody would hear of a grant. If its turn comes before it asks again, it is removed. */
+  readonly away?: true;
 }
 
 function conflict(one: AreaRequest, other: AreaRequest): boolean {

@@ -164,6 +164,16 @@ describe("requests", () => {
     expect(areas.held).toEqual(["cyd p", "bob r", "bob q"]);
   });
 
+  it("S41: are passed over while they are away, unless they ask again before their turn", () => {
+    const areas = new Areas();
+    for (const who of ["ann", "bob", "cyd", "dan"]) areas.take(who, "src");
+    const marked = ["ann", "bob", "cyd"].map((who) => areas.call(who, "away", { claim: `${who} src` }));
+    expect(marked).toEqual([false, true, true]);
+    areas.take("cyd", "src");
+    areas.leave("ann", "src");
+    expect([areas.held, areas.all.length]).toEqual([["cyd src"], 2]);
+  });
+
   it("S42: that would close a circle are refused, and it is named", () => {
     const areas = new Areas();
     for (const name of ["ann", "bob", "cyd"]) areas.take(name, name);

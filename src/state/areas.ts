@@ -48,7 +48,7 @@ export type AreaAnswer =
 export const areaParts: TableMachineParts = {
   version: 1,
   since: [2],
-  commands: { acquire, renew, release, evict },
+  commands: { acquire, away, renew, release, evict },
   declines: { acquire: ["busy", "crowded", "deadlock"], renew: ["lost"], release: ["lost"], evict: ["lost"] },
   queries: {
     list: (table, _fields, clock) => ({
@@ -82,6 +82,10 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
     (before.areas.join("\0") !== asked.areas.join("\0") || before.shared !== asked.shared)
   )
     throw new MalformedError("this claim is for other areas");
+  if (before?.away === true) {
+    const { away: _, ...back } = before;
+    table.setLazily(requestKey(back), back);
+  }
   let requests = settle(table, context);
   let own = requests.find(({ claim }) => claim === asked.claim);
   if (own === undefined) {
@@ -115,6 +119,14 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
   // A new request changes who waits for whom, so another one may go ahead now (S41).
   if (own === asked) settle(table, context);
   return { kind: "waiting", ...block } satisfies AreaAnswer;
+}
+
+/** Marks a waiter as away. Returns false if the claim is not in line. */
+function away(table: Table, fields: Fields): Json {
+  const claim = fields.name("claim");
+  const own = requestsIn(table).find((request) => request.claim === claim && request.token === 0);
+  if (own !== undefined) table.setLazily(requestKey(own), { ...own, away: true });
+  return own !== undefined;
 }
 
 function renew(table: Table, fields: Fields, context: TableContext): Json {
@@ -161,6 +173,11 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
     const line = lineOf(table, requests);
     const next = requests.find((request) => request.token === 0 && line.blockersOf(request).length === 0);
     if (next === undefined) return requests;
+    if (next.away === true) {
+      table.delete(requestKey(next));
+      requests = requests.filter((request) => request !== next);
+      continue;
+    }
     // It keeps its deadline as a waiter. If it is alive, it is notified and renews before then.
     const granted = grant(table, next, context);
     requests = requests.map((request) => (request === next ? granted : request));

@@ -34,6 +34,8 @@ export interface Waiter extends Turn {
   readonly holder: string;
   /** A waiter that is silent until then is removed. */
   readonly until: number;
+  /** Nobody would hear of a grant. If its turn comes before it asks again, it is removed. */
+  readonly away?: true;
 }
 
 /** Rows checked for expiry per command. More than one, so that expired ones are removed faster than they are created. */
@@ -61,12 +63,17 @@ export function storeWaiter(table: Table, name: string, waiter: Waiter): void {
 }
 
 /** Gives a waiter a new deadline. False: the claim is not in line. */
-export function renewWaiter(table: Table, name: string, claim: string, until: number): boolean {
+export function renewWaiter(
+  table: Table,
+  name: string,
+  claim: string,
+  renewal: Pick<Waiter, "until" | "away">,
+): boolean {
   const turn = turnOf(table, name, claim);
   if (turn === undefined) return false;
   const key = waiterKey(name, turn);
   // Not lazily: a long line would flush the memtable again and again.
-  table.set(key, { ...table.get<Waiter>(key), until });
+  table.set(key, { ...table.get<Waiter>(key), ...renewal });
   return true;
 }
 

@@ -190,6 +190,15 @@ describe("a lease", () => {
     expect(leases.state().holders).toMatchObject([{ holder: "cyd", untilMs: leases.timeMs + 4000 }]);
   });
 
+  it("S20: passes over a waiter that is away, unless it has asked again before its turn", () => {
+    const leases = new Leases();
+    for (const who of ["ann", "bob", "cyd", "dan"]) leases.wait(who);
+    leases.call("bob", "stay", { name: "deploy", claims: ["bob", "cyd"], waitMs: 4000, away: true });
+    leases.wait("cyd");
+    leases.release("ann");
+    expect(leases.state()).toMatchObject({ holders: [{ holder: "cyd" }], inLine: ["dan"] });
+  });
+
   it("has as many holders as places, each with its own place", () => {
     const leases = new Leases();
     const places = ["ann", "bob", "cyd"].map((who) => leases.acquire(who, { places: 3 }));

@@ -226,7 +226,8 @@ function stay(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const until = context.now + fields.integer("waitMs", 1, limits.leaseMsMax);
   const claims = fields.names("claims", limits.leaseClaimsPerStayMax);
-  const gone = claims.filter((claim) => !renewWaiter(table, name, claim, until));
+  const renewal = { until, ...(fields.value("away") === true && { away: true as const }) };
+  const gone = claims.filter((claim) => !renewWaiter(table, name, claim, renewal));
   const lease = table.get<Lease>(leaseKey(name));
   if (lease !== undefined) store(table, name, withoutExpired(table, name, lease, context, claims.length));
   return { gone } satisfies StayAnswer;
@@ -306,7 +307,8 @@ function expireAndGrant(table: Table, name: string, lease: Lease, context: Table
     if (next === undefined) break;
     left = withoutWaiter(table, name, left, next);
     // The new holder keeps its deadline as a waiter. If it is alive, it is notified and renews before then.
-    if (next.until > now) holdings.push(grant(table, name, withHoldings(lease, holdings), next, context));
+    if (next.until > now && next.away !== true)
+      holdings.push(grant(table, name, withHoldings(lease, holdings), next, context));
   }
   return withHoldings(left, holdings);
 }
