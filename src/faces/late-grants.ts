@@ -5,7 +5,7 @@ const pauseMsMax = 10_000;
 
 /**
  * A grant that arrives after its TTL is useless, so its caller asks again. After a stall, thousands of callers may do so, and their
- * requests would keep each other's answers late for ever. So from the second late grant in a row, a caller backs off.
+ * requests would keep each other's answers late for ever. So from its second late grant on, a caller backs off.
  *
  * `count`: the late grants so far. `leftMs`: the time until the caller gives up. Rejects with `ABORTED` or `CLOSED`.
  */
