@@ -135,9 +135,9 @@ export const holderBugs = [
     pitfall: 11,
     bug: "a shared renewal keeps only its first waiter in line",
     file: "src/state/leases.ts",
-    text: "claims.filter((claim) => !renewWaiter(table, name, claim, until));",
+    text: "claims.filter((claim) => !renewWaiter(table, name, claim, renewal));",
     becomes:
-      "claims.filter((claim, at) => (at > 0 ? !turnOf(table, name, claim) : !renewWaiter(table, name, claim, until)));",
+      "claims.filter((claim, at) => (at > 0 ? !turnOf(table, name, claim) : !renewWaiter(table, name, claim, renewal)));",
     test: "src/state/leases.test.ts",
     title: "S20: keeps the places of several waiters with one command, and removes expired ones",
   },
