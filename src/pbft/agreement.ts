@@ -8,7 +8,7 @@ import { reportConflictingVotes, sendConflictingPrePrepare } from "./equivocatio
 import type { Commit, Decision, ReplicaIndex, Prepare, SequenceVote } from "./messages.ts";
 import { persist } from "./records.ts";
 import type { Slot } from "./slots.ts";
-import { primaryOf, type PbftState } from "./state.ts";
+import { peersAhead, primaryOf, type PbftState } from "./state.ts";
 
 export function receivePrepare(state: PbftState, from: ReplicaIndex, message: Prepare): void {
   const { view, sequence } = message;
@@ -103,8 +103,7 @@ function checkDecided(state: PbftState, slot: Slot): void {
 /** We may have left our view alone, and then accept no batch. Only our status gets us the decision (B33). */
 function sendStatusSoon(state: PbftState): void {
   // Once we know whom to ask, the answer may be on a slow link, and each status would ask for another copy.
-  const ahead = state.others.filter(({ status }) => (status?.executed ?? 0) > state.executed);
-  if (ahead.length >= state.quorum.weak) return;
+  if (peersAhead(state).length >= state.quorum.weak) return;
   state.statusPause = state.statusInterval;
   state.statusDue = Math.min(state.statusDue, state.now.monotonic + state.statusInterval) as Micros;
 }

@@ -19,7 +19,7 @@ import type {
 import type { Slot } from "./slots.ts";
 import { broadcastOldestRequest } from "./proposals.ts";
 import { ownSnapshotVote } from "./snapshots.ts";
-import { primaryOf, takesDecisions, type Peer, type PbftState } from "./state.ts";
+import { peersAhead, primaryOf, takesDecisions, type Peer, type PbftState } from "./state.ts";
 import { isLarge } from "./transit.ts";
 import { startViewChange, viewChangeDueAt } from "./view-change.ts";
 
@@ -166,9 +166,7 @@ export function receiveBatchRequest(
  */
 function askForDecisions(state: PbftState, wait: number): void {
   if (!takesDecisions(state)) return;
-  const ahead = state.others.filter(
-    ({ status, isCutOff }) => !isCutOff && (status?.executed ?? 0) > state.executed,
-  );
+  const ahead = peersAhead(state).filter(({ isCutOff }) => !isCutOff);
   if (ahead.length === 0) return;
   const next = ahead.find(({ place }) => place > state.askedPlace) ?? ahead[0]!;
   state.askedPlace = next.place;

@@ -379,3 +379,8 @@ export function takesDecisions({ log, delivery, limits: { uncommittedBytesMax } 
   const waitingBytes = log.bytesAppended - log.bytesThrough(delivery.delivered);
   return !delivery.isPaused && waitingBytes <= uncommittedBytesMax;
 }
+
+/** The peers that have executed more than this member, by their last status. */
+export function peersAhead({ others, executed }: PbftState): readonly Peer[] {
+  return others.filter(({ status }) => (status?.executed ?? 0) > executed);
+}

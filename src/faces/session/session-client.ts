@@ -186,17 +186,16 @@ export class SessionClient implements CommandOwner {
     const { unlessLeader } = pending.command;
     // Nothing has happened, so a caller that still waits can have its answer now.
     const canEnd = pending.neverAppended && !pending.settled;
-    const lacking = refusal.kind === "notReady" ? refusal.agents : [];
+    const notYet = refusal.kind === "notReady" && refusal.agents.length > 0 && notYetError(refusal.agents);
     if (canEnd && refusal.kind === "notLeader" && unlessLeader !== undefined) {
       this.#waiters.remove(pending);
       pending.resolve(unlessLeader.value);
       this.#abandon(pending);
-    } else if (canEnd && lacking.length > 0) {
-      const { outcome } = pending;
-      this.#reject(pending, errorForCall(notYetError(lacking), outcome, pending.idFor(outcome)));
+    } else if (canEnd && notYet) {
+      this.#rejectAll([pending], notYet);
       this.#abandon(pending);
     } else {
-      if (lacking.length > 0) pending.withdraw(this.#encoder.filler(), notYetError(lacking));
+      if (notYet) pending.withdraw(this.#encoder.filler(), notYet);
       this.#retransmitter.rewind(sequence, "refused");
     }
   }

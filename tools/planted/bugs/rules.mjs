@@ -49,7 +49,7 @@ export const rulesBugs = [
     pitfall: 72,
     bug: "a command that waits for an upgrade holds up its session",
     file: "src/faces/session/session-client.ts",
-    text: "if (lacking.length > 0) pending.withdraw(",
+    text: "if (notYet) pending.withdraw(",
     becomes: "if (false) pending.withdraw(",
     unseen: "simulated agents all have the same machines",
     test: "src/faces/session/session-refusals.test.ts",
