@@ -15,8 +15,9 @@ import { hasWorkingLeader, takesPart, type Cancel } from "../net/gateway.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { deniedStart } from "../state/access.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
-import type { ClientPool, LinkWatcher } from "./client-pool.ts";
+import type { ClientPool } from "./client-pool.ts";
 import { ClusterChoice } from "./cluster-choice.ts";
+import { isLineMoving, type LinkWatcher } from "./shared-link.ts";
 
 /** Retry delay if the leader can't be reached. */
 const leaderRetryMs = 1000;
@@ -246,7 +247,7 @@ export class AgentSearch {
       const hasChoice = this.#needsAgent
         ? this.#pool.targets(this.#cluster.own).length > 1
         : contact.report === undefined && this.#betterTargets()?.[this.#tried] !== undefined;
-      if (!hasChoice) return this.#startAnswerTimer(contact);
+      if (!hasChoice || isLineMoving(contact.target)) return this.#startAnswerTimer(contact);
       if (this.#answerTimeoutMs < limits.clientSilenceMsMax) this.#cluster.skippedEarly();
       const why = `nothing came back within ${timeoutMs} ms`;
       this.#drop(contact, unreachableAgent(contact.target, why));

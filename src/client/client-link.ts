@@ -133,6 +133,14 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     return overdueLinks.has(this);
   }
 
+  get hasBegunTls(): boolean {
+    return this.#connection.hasBegunTls;
+  }
+
+  set isReferenced(isReferenced: boolean) {
+    this.#connection.isReferenced = isReferenced;
+  }
+
   get version(): WireVersion {
     return this.#version;
   }

@@ -4,13 +4,13 @@ import { equalBytes } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
-import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { foreignAgent, silenceHint } from "../net/dial.ts";
 import { type GroupStatus, takesPart } from "../net/gateway.ts";
 import { anyCluster, clusterIdText, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
+import { isLineMoving, SharedLink, type LinkWatcher } from "./shared-link.ts";
 import { answerTimer } from "../platform/timer.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 
@@ -41,22 +41,11 @@ export interface ClientOptions {
   readonly retryMsMax?: number;
 }
 
-/** A user of a link, or one that waits for it. */
-export interface LinkWatcher {
-  opened(link: ClientLink): void;
-  lost(error: QuorateError): void;
-}
-
 export interface WantedCluster {
   /** Default: the pool's. */
   readonly own?: Uint8Array | undefined;
   /** Whether another cluster at a given address will do. */
   readonly mayChange: boolean;
-}
-
-interface SharedLink {
-  readonly link: ClientLink;
-  readonly watchers: Set<LinkWatcher>;
 }
 
 const ownOrNext: WantedCluster = { mayChange: true };
@@ -170,9 +159,10 @@ export class ClientPool {
         clearTimeout(timer);
         if (isOver || this.#closed || asked === agents.length) return;
         asked += 1;
-        if (asked < agents.length) timer = setTimeout(askNext, silenceMs);
+        if (asked < agents.length) timer = setTimeout(silent, silenceMs);
         ask(asked - 1);
       };
+      const silent = (): void => (isLineMoving(agents[asked - 1]!) ? void timer?.refresh() : askNext());
       askNext();
     });
   }
@@ -249,16 +239,9 @@ export class ClientPool {
     return fleet;
   }
 
-  /** Shares the link to that address, dialling if needed. Returns a function that releases it; the last release closes it. */
+  /** Shares the link to that address, dialling if needed. Returns a function that releases it. A link that nobody watches closes. */
   watch(target: string, watcher: LinkWatcher, wanted: WantedCluster = ownOrNext): () => void {
-    const shared = this.#links.get(target) ?? this.#dial(target, wanted);
-    shared.watchers.add(watcher);
-    if (shared.link.isOpen) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
-    return () => {
-      if (!shared.watchers.delete(watcher) || shared.watchers.size > 0) return;
-      if (this.#links.get(target) === shared) this.#links.delete(target);
-      shared.link.close("it is no longer needed");
-    };
+    return this.#links.getOrInsertComputed(target, () => this.#dial(target, wanted)).watch(watcher);
   }
 
   /** Idempotent. Calls fail with `error`, now and later. */
@@ -267,8 +250,7 @@ export class ClientPool {
     this.#closed = true;
     this.#closeError = error;
     for (const gateway of this.#gateways) gateway.close(error);
-    for (const { link } of this.#links.values()) link.close("the client closes");
-    this.#links.clear();
+    for (const link of this.#links.values()) link.close("the client closes");
   }
 
   #dial(target: string, { own = this.#cluster, mayChange }: WantedCluster): SharedLink {
@@ -279,30 +261,18 @@ export class ClientPool {
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
     const isGiven = acceptsNewClusterAt?.(target, own) ?? (isFromUser || this.#others.includes(target));
     const isOwnOnly = !isGiven || (!mayChange && cluster === undefined);
-    const watchers = new Set<LinkWatcher>();
-    const link = new ClientLink({
+    return new SharedLink(target, {
       to,
       credentials: this.#options.credentials,
       token: this.#options.token,
       cluster: isOwnOnly ? own : (cluster ?? anyCluster),
       name: this.#options.name ?? "",
-      opened: () => {
-        // Deferred, so that the link finishes opening first.
-        setImmediate(() => {
-          for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
-        });
-      },
-      closed: (error) => {
-        if (this.#links.get(target) === shared) this.#links.delete(target);
-        const left = [...watchers];
-        watchers.clear();
+      explain: (error) => {
         const told = withHintIfUnreachable(error, hintIfUnreachable?.());
-        for (const watcher of left) watcher.lost(isOwnOnly ? unlessForeign(told) : told);
+        return isOwnOnly ? unlessForeign(told) : told;
       },
+      ended: () => this.#links.delete(target),
     });
-    const shared: SharedLink = { link, watchers };
-    this.#links.set(target, shared);
-    return shared;
   }
 
   async #reportFrom(
@@ -333,7 +303,11 @@ export class ClientPool {
         lost: fail,
       };
       const stop = this.watch(target, watcher, wanted);
-      const timer = answerTimer(timeoutMs, () => fail(silentAgent(target, timeoutMs)));
+      const expire = (): void => {
+        if (isLineMoving(target)) timer = answerTimer(timeoutMs, expire);
+        else fail(silentAgent(target, timeoutMs));
+      };
+      let timer = answerTimer(timeoutMs, expire);
     });
   }
 }

@@ -1,13 +1,16 @@
 /** Goal: no program passes for an agent whose keys it does not have, whichever side dials. Method: two agents' sockets, and a link between them. */
 import { appendFileSync, readFileSync } from "node:fs";
+import { once } from "node:events";
+import { connect as connectPlain, createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { connect, TLSSocket, type SecureVersion } from "node:tls";
-import { expect, test, vi } from "vitest";
+import { connect, Server, TLSSocket, type SecureVersion } from "node:tls";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FakeAgent, testCluster } from "../../../test/support/fake-agent.ts";
 import { TestKeys } from "../../../test/support/keys.ts";
 import { freePort, until } from "../../../test/support/runtime.ts";
 import { wireVersionMax } from "../../core/wire-version.ts";
 import { Credentials } from "./credentials.ts";
+import { Entrance, handshakesPerTurn } from "./entrance.ts";
 
 /** `agent_1` dials `agent_2`, each with the keys in that file. */
 async function met(
@@ -106,4 +109,33 @@ test("we disconnect from a peer that answers with a client's keys, or another ag
   }
   expect(reasons[0]).toContain("is not trusted");
   expect(reasons[1]).toContain("it says that it is agent_2, with a certificate of agent_3");
+});
+
+test("a crowd's handshakes begin a few in each turn, and none for a client that has left meanwhile", async () => {
+  const { folder } = await TestKeys.make("agent_1");
+  const entrance = new Entrance(new Credentials(join(folder, "agent_1.pem")), () => {});
+  onTestFinished(() => entrance.close());
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => sockets.push(socket));
+  onTestFinished(() => void server.close());
+  const port = await freePort();
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  const clients = Array.from({ length: 3 * handshakesPerTurn }, () => connectPlain(port, "127.0.0.1"));
+  for (const client of clients) client.on("error", () => {}).write(Uint8Array.of(0x16, 3, 1));
+  await until(
+    () => sockets.filter(({ bytesRead }) => bytesRead).length === clients.length,
+    "all have arrived",
+  );
+  using emit = vi.spyOn(Server.prototype as { emit(event: string): boolean }, "emit");
+  vi.useFakeTimers({ toFake: ["setImmediate"] });
+  onTestFinished(() => void vi.useRealTimers());
+  for (const socket of sockets) entrance.take(socket);
+  clients[0]!.destroy();
+  await until(() => sockets.some(({ destroyed }) => destroyed), "the hang-up is noticed");
+  const begunAfterTurn = (): number => {
+    vi.runOnlyPendingTimers();
+    return emit.mock.calls.filter(([event]) => event === "connection").length;
+  };
+  const begun = [begunAfterTurn(), begunAfterTurn(), begunAfterTurn()];
+  expect(begun).toEqual([handshakesPerTurn, 2 * handshakesPerTurn, clients.length - 1]);
 });

@@ -20,12 +20,20 @@ export interface Visitor {
   readonly needsToken?: boolean;
 }
 
+/**
+ * A handshake takes some milliseconds of the event loop, and a thousand clients dial at once when their leader is gone. So we begin only
+ * this many in one turn. Otherwise this agent would miss its heartbeats, and the next election would move all clients again.
+ */
+export const handshakesPerTurn = 4;
+
 export class Entrance {
   readonly #credentials: Credentials;
   readonly #entered: (socket: Socket, visitor: Visitor) => void;
   readonly #server: Server;
   /** Sockets that have not finished the TLS handshake, by remote address. */
   readonly #waiting = new Map<string, { readonly socket: Socket; readonly timer: NodeJS.Timeout }>();
+  /** Those of them that wait for their turn, with their first bytes. While we hold these, a socket notices that its client has left. */
+  readonly #queued = new Map<Socket, Buffer>();
   /** Sockets with a trusted certificate. */
   readonly #inside = new Set<Socket>();
 
@@ -66,15 +74,30 @@ export class Entrance {
     socket.once("readable", () => {
       const beginning = socket.read() as Buffer | null;
       if (beginning === null) return;
+      if (isHandshake(beginning)) {
+        if (this.#queued.set(socket, beginning).size === 1) setImmediate(() => this.#beginHandshakes());
+        return;
+      }
       socket.unshift(beginning);
-      if (isHandshake(beginning)) this.#server.emit("connection", socket);
-      else this.#enter(socket, { where, objection: onlyWithKeys });
+      this.#enter(socket, { where, objection: onlyWithKeys });
     });
   }
 
   /** Closes the sockets that have not finished the TLS handshake. */
   close(): void {
     for (const { socket } of this.#waiting.values()) socket.destroy();
+  }
+
+  #beginHandshakes(): void {
+    let begun = 0;
+    for (const [socket, beginning] of this.#queued) {
+      if (begun === handshakesPerTurn) return void setImmediate(() => this.#beginHandshakes());
+      this.#queued.delete(socket);
+      if (!socket.readable) continue;
+      begun += 1;
+      socket.unshift(beginning);
+      this.#server.emit("connection", socket);
+    }
   }
 
   #secured(socket: TLSSocket): void {
