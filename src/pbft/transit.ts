@@ -1,6 +1,8 @@
 /**
  * Holds back copies of large messages. A member that waits asks again and again for what it lacks. On a slow link the first copy is still
  * on its way then, and each further one delays all that follows. Holding one back is safe, since any message may be lost.
+ *
+ * Holding back copies of new-view messages too shortened a view change at 30 kB/s by only a sixth: a longer timeout is what helps there.
  */
 import type { Micros } from "../core/index.ts";
 import { bytesOf } from "./batches.ts";
