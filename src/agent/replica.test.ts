@@ -96,6 +96,27 @@ test("a replica that loses the database while its agent starts takes over again"
   });
 });
 
+test("a replica that has stepped down asks for the lease only once it has loaded the files, so a standby can win", async () => {
+  const { engine, agentAt, start } = await startActive();
+  const { epoch } = engine.stored!;
+  const parts = vi.mocked(Reflect.get(Etcd.prototype, "parts"));
+  parts.mockClear().mockRejectedValue(notDone("CANNOT_CONNECT", "It stalls.", ""));
+  start.mock.lastCall![0].onFatal!(notDone("CANNOT_CONNECT", "It stalls.", ""));
+  await until(() => parts.mock.calls.length > 2, "it has tried to load twice");
+  expect(engine.stored!.epoch).toBe(epoch);
+  parts.mockImplementation(engine.parts.bind(engine));
+  await until(() => agentAt(1) !== undefined, "it is active again");
+});
+
+test("a replica that has stepped down ends if the files are damaged", async () => {
+  const onFatal = vi.fn<(error: Error) => void>();
+  const { engine, start } = await startActive({ onFatal });
+  engine.rows = engine.rows.filter(({ part }) => part > 0);
+  start.mock.lastCall![0].onFatal!(notDone("CANNOT_CONNECT", "It stalls.", ""));
+  await until(() => onFatal.mock.calls.length > 0, "it ends");
+  expect(onFatal.mock.lastCall).toMatchObject([{ code: "DATA_CORRUPT" }]);
+});
+
 test("E7: a replica whose copy loses the newest segment after the last pass loads another", async () => {
   await expectNoLoss(async (start, folder) => {
     const segments = readdirSync(join(folder, "journal")).filter((name) => name.endsWith(".segment"));

@@ -65,6 +65,7 @@ export class Replica {
   #warnedAtMs = -Infinity;
   /** When the database last denied it something, and the pause after that. */
   #denied = { atMs: -Infinity, pauseMs: 0 };
+  #isStarted = false;
   #isChecking = false;
   #running: Promise<void> = Promise.resolve();
   /** Ends this replica's turn as the active one. */
@@ -143,12 +144,11 @@ export class Replica {
   }
 
   async #run(started: () => void, refused: (error: Error) => void): Promise<void> {
-    let isStarted = false;
     let failure: Error | undefined;
     const ready = (): void => {
       // A failure ends the first load, too. That must not count as a start.
       if (failure !== undefined) return;
-      isStarted = true;
+      this.#isStarted = true;
       started();
     };
     const { signal } = this.#closing;
@@ -160,10 +160,10 @@ export class Replica {
         const isTransient =
           error instanceof QuorateError &&
           (error.code === "DATA_LOCKED" ||
-            (isStarted && ["CANNOT_CONNECT", "DENIED", "DISK_FULL"].includes(error.code)));
+            (this.#isStarted && ["CANNOT_CONNECT", "DENIED", "DISK_FULL"].includes(error.code)));
         if (isTransient) this.#tell("warn", `${error.message} ${error.hint}`);
         // If we ended now, our successor would not know of the loss, and serve the old data (E5).
-        else if (isStarted && isStopPending(error))
+        else if (this.#isStarted && isStopPending(error))
           this.#tell(
             "warn",
             `${error.message} This replica ends once it has stored that. ${error.cause.message}`,
@@ -179,7 +179,7 @@ export class Replica {
     this.#standby?.[Symbol.dispose]();
     await Promise.all([this.#relay?.close(), this.#engine.close()]);
     if (failure === undefined) return;
-    if (!isStarted) return refused(failure);
+    if (!this.#isStarted) return refused(failure);
     this.#logger.error(`replica ${this.#options.id} stops: ${failure.message}`);
     this.#options.onFatal?.(failure);
   }
@@ -232,6 +232,8 @@ export class Replica {
         `A restore to ${this.#engine.name} was interrupted.`,
         "Repeat `quorate restore`. To start empty instead: quorate recover --data URL --force",
       );
+    if (head !== undefined && this.#mustLoadFirst(this.#standby, head))
+      return void this.#follow(this.#standby, head);
     const writer = await Writer.take(this.#engine, head, {
       replica: `${this.#options.id} at ${hostname()}`,
       hasKeys,
@@ -241,6 +243,14 @@ export class Replica {
     this.#standby = undefined;
     this.#relay.passTo(undefined);
     await this.#stepDown(writer, await this.#serve(writer, standby, ready).catch((error: Error) => error));
+  }
+
+  /**
+   * After a stall of the database, the former active replica has no copy. It loads one before it asks for the lease, so that a standby with
+   * a copy wins. Another stall then costs it nothing that it has loaded.
+   */
+  #mustLoadFirst({ copy }: Standby, head: Head): boolean {
+    return this.#isStarted && head.generation > 0 && !copy.loader.hasTried(head);
   }
 
   async #stepDown(writer: Writer, failure: Error | void): Promise<void> {

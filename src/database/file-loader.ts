@@ -39,6 +39,7 @@ export class FileLoader {
   readonly #byPath = new Map<string, LoadedFile>();
   /** The newest pass. Earlier ones stop at their next page. */
   #pass: Pass | undefined;
+  #tried: Head | undefined;
 
   constructor(engine: Engine, folder: string) {
     this.#engine = engine;
@@ -54,10 +55,16 @@ export class FileLoader {
     const pausedMs = last === undefined ? Infinity : performance.now() - (last.endedAtMs ?? Infinity);
     if (pausedMs < (isLate ? 0 : followMs) || this.#checkOf(head) !== undefined) return false;
     const pass = { head, checks: isLate };
-    await this.#start(pass).catch((error: unknown) => {
-      if (pass === this.#pass) throw error;
-    });
-    return pass === this.#pass;
+    const error = await this.#start(pass).catch((cause: QuorateError) => cause);
+    if (pass !== this.#pass) return false;
+    if (error?.code !== "CANNOT_CONNECT") this.#tried = head;
+    if (error !== undefined) throw error;
+    return true;
+  }
+
+  /** Whether a pass has read all files of this writer, or has failed in a way that another pass would not mend. */
+  hasTried(head: Head): boolean {
+    return isOneWriter(this.#tried, head);
   }
 
   /** Completes the local folder for a writer that has just taken over. Rejects with `DATA_CORRUPT`, or an error of engine or disk. */
