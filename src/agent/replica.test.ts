@@ -108,6 +108,20 @@ test("a replica that has stepped down asks for the lease only once it has loaded
   await until(() => agentAt(1) !== undefined, "it is active again");
 });
 
+test("a standby whose first load hangs does not wait for it to take over", async () => {
+  const { engine, agentAt } = await startActive();
+  const parts = vi.mocked(Reflect.get(Etcd.prototype, "parts"));
+  const hanging = Promise.withResolvers<never[]>();
+  onTestFinished(() => hanging.resolve([]));
+  parts.mockClear().mockReturnValueOnce(hanging.promise);
+  const { epoch, number } = engine.stored!;
+  const other = { ...engine.stored!, epoch: epoch + 1, writer: "other", address: "127.0.0.1:1" };
+  engine.stored = { ...other, number: number + 1, leaseMs: 60_000 };
+  await until(() => parts.mock.calls.length > 0, "it stands by, and loads");
+  engine.stored = { ...other, number: number + 2, leaseMs: 0 };
+  await until(() => agentAt(1) !== undefined, "it takes over");
+});
+
 test("a replica that has stepped down ends if the files are damaged", async () => {
   const onFatal = vi.fn<(error: Error) => void>();
   const { engine, start } = await startActive({ onFatal });

@@ -211,8 +211,7 @@ export class Replica {
     }
     const head = await this.#check();
     if (this.#closing.signal.aborted) return;
-    const hasKeys = this.credentials !== undefined;
-    if (head?.hasKeys === true && !hasKeys)
+    if (head?.hasKeys === true && this.credentials === undefined)
       throw badOption(
         `${this.#engine.name} is served with keys, and this replica has none.`,
         "Give it those of agent_1: see docs/database.md.",
@@ -226,31 +225,37 @@ export class Replica {
         void Promise.resolve(this.#firstLoad).then(ready);
       return;
     }
+    await this.#takeOver(head, this.#standby, ready);
+  }
+
+  /** The lease is free. Resolves once this replica is not active, or no longer. */
+  async #takeOver(head: Head | undefined, candidate: Standby, ready: () => void): Promise<void> {
     if (head?.stopped === restoring)
       throw notDone(
         "DATA_MISSING",
         `A restore to ${this.#engine.name} was interrupted.`,
         "Repeat `quorate restore`. To start empty instead: quorate recover --data URL --force",
       );
-    if (head !== undefined && this.#mustLoadFirst(this.#standby, head))
-      return void this.#follow(this.#standby, head);
+    // After a stall of the database, the former active replica has no copy. It loads one before it asks for the lease, so that a standby
+    // with a copy wins. Another stall then costs it nothing that it has loaded.
+    if (
+      this.#isStarted &&
+      head !== undefined &&
+      head.generation > 0 &&
+      !candidate.copy.loader.hasTried(head)
+    ) {
+      this.#relay?.passTo(undefined);
+      return void candidate.preload(head).catch((error: Error) => this.#warnOfLoad(error));
+    }
     const writer = await Writer.take(this.#engine, head, {
       replica: `${this.#options.id} at ${hostname()}`,
-      hasKeys,
+      hasKeys: this.credentials !== undefined,
     });
     if (writer === undefined) return;
-    using standby = this.#standby;
+    using standby = candidate;
     this.#standby = undefined;
-    this.#relay.passTo(undefined);
+    this.#relay?.passTo(undefined);
     await this.#stepDown(writer, await this.#serve(writer, standby, ready).catch((error: Error) => error));
-  }
-
-  /**
-   * After a stall of the database, the former active replica has no copy. It loads one before it asks for the lease, so that a standby with
-   * a copy wins. Another stall then costs it nothing that it has loaded.
-   */
-  #mustLoadFirst({ copy }: Standby, head: Head): boolean {
-    return this.#isStarted && head.generation > 0 && !copy.loader.hasTried(head);
   }
 
   async #stepDown(writer: Writer, failure: Error | void): Promise<void> {
@@ -282,11 +287,13 @@ export class Replica {
     const isLate = this.#watch.leftMs < readEarlyMs;
     // Leave the database to a replica that is taking over.
     if (head.generation === 0 || (head.address === "" && !isLate)) return undefined;
-    return standby.follow(head, isLate).catch(({ message }: Error) => {
-      if (performance.now() - this.#warnedAtMs < warnAgainMs) return;
-      this.#warnedAtMs = performance.now();
-      this.#logger.warn(`replica ${this.#options.id} can't keep its copy current: ${message}`);
-    });
+    return standby.follow(head, isLate).catch((error: Error) => this.#warnOfLoad(error));
+  }
+
+  #warnOfLoad({ message }: Error): void {
+    if (performance.now() - this.#warnedAtMs < warnAgainMs) return;
+    this.#warnedAtMs = performance.now();
+    this.#logger.warn(`replica ${this.#options.id} can't keep its copy current: ${message}`);
   }
 
   #standBy({ epoch, replica, address, hasKeys }: Head): void {

@@ -62,6 +62,12 @@ export class Standby implements Disposable {
       await this.#catchUp([...this.#options.groups.keys()]);
   }
 
+  /** Loads the files that a takeover from this head needs, and applies nothing. Rejects like `follow`. */
+  async preload(head: Head): Promise<void> {
+    this.#noteWriter(head);
+    if (this.#applying === undefined) await this.copy.loader.preload(head);
+  }
+
   /** Completes the copy and the states for a writer that has just taken over. Rejects like `LocalCopy.load`. */
   async load(writer: Writer): Promise<StoredFiles> {
     this.#isFollowing = false;

@@ -15,9 +15,8 @@ import { hasWorkingLeader, takesPart, type Cancel } from "../net/gateway.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { deniedStart } from "../state/access.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
-import type { ClientPool } from "./client-pool.ts";
+import type { ClientPool, LinkWatcher } from "./client-pool.ts";
 import { ClusterChoice } from "./cluster-choice.ts";
-import { isLineMoving, type LinkWatcher } from "./shared-link.ts";
 
 /** Retry delay if the leader can't be reached. */
 const leaderRetryMs = 1000;
@@ -211,7 +210,6 @@ export class AgentSearch {
     };
     const contact: Contact = { target, user, link: undefined, report: undefined, leave: [] };
     this.#candidate = contact;
-    this.#startAnswerTimer(contact);
     const watcher: LinkWatcher = {
       opened: (link) => this.#opened(contact, link),
       lost: (error) => {
@@ -220,7 +218,13 @@ export class AgentSearch {
         this.#drop(contact, this.#withOutages(target, error));
       },
     };
-    contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
+    const begin = (): void => {
+      this.#startAnswerTimer(contact);
+      contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
+    };
+    const turn = this.#pool.turnToDial(target);
+    if (turn === undefined) begin();
+    else void turn.then(() => contact === this.#candidate && begin());
   }
 
   /** `DENIED` ends a caller's wait. One agent's expired keys must not do that while agents that served us are only down. */
@@ -239,7 +243,11 @@ export class AgentSearch {
     return agent !== undefined && status !== undefined && !takesPart({ ...status, self: agent.id });
   }
 
-  /** A suspended process accepts connections but never answers. So we skip a silent candidate if another one may do better. */
+  /**
+   * A suspended process accepts connections but never answers. So we skip a silent candidate if another one may do better. We wait for one
+   * that has done half of a TLS handshake: a crowd that dropped those would keep the agents busy with new ones. Keeping silent handshakes as well
+   * would serve a crowd a third sooner, but a proxy may have lost them.
+   */
   #startAnswerTimer(contact: Contact): void {
     const linkMs = Math.min(Math.round(answerRoundTrips * this.#pool.roundTripMs), linkMsMax);
     const timeoutMs = Math.max(this.#answerTimeoutMs, linkMs);
@@ -247,7 +255,7 @@ export class AgentSearch {
       const hasChoice = this.#needsAgent
         ? this.#pool.targets(this.#cluster.own).length > 1
         : contact.report === undefined && this.#betterTargets()?.[this.#tried] !== undefined;
-      if (!hasChoice || isLineMoving(contact.target)) return this.#startAnswerTimer(contact);
+      if (!hasChoice || this.#pool.isJustSecured(contact.target)) return this.#startAnswerTimer(contact);
       if (this.#answerTimeoutMs < limits.clientSilenceMsMax) this.#cluster.skippedEarly();
       const why = `nothing came back within ${timeoutMs} ms`;
       this.#drop(contact, unreachableAgent(contact.target, why));

@@ -90,6 +90,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   #lastRequest: number;
   /** Every request number has been issued at least once. */
   #hasWrapped = false;
+  #securedAtMs = -Infinity;
   #isOpen = false;
   #hasClosed = false;
   #flushScheduled = false;
@@ -112,6 +113,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       },
       source: this,
       frameBytesMax: limits.frameBytesMax,
+      secured: () => (this.#securedAtMs = performance.now()),
       welcomed: (welcome, connection, version) => {
         this.#isOpen = true;
         this.#version = version;
@@ -133,12 +135,9 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     return overdueLinks.has(this);
   }
 
-  get hasBegunTls(): boolean {
-    return this.#connection.hasBegunTls;
-  }
-
-  set isReferenced(isReferenced: boolean) {
-    this.#connection.isReferenced = isReferenced;
+  /** The agent has answered our TLS handshake of late. So it is at work for us, however slowly. */
+  get isJustSecured(): boolean {
+    return performance.now() - this.#securedAtMs < limits.clientSilenceMsMax;
   }
 
   get version(): WireVersion {

@@ -4,13 +4,14 @@ import { equalBytes } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
+import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { foreignAgent, silenceHint } from "../net/dial.ts";
 import { type GroupStatus, takesPart } from "../net/gateway.ts";
 import { anyCluster, clusterIdText, ofAnotherCluster } from "../files/cluster-id.ts";
+import { dialTurn } from "./dial-turns.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
-import { isLineMoving, SharedLink, type LinkWatcher } from "./shared-link.ts";
 import { answerTimer } from "../platform/timer.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 
@@ -41,11 +42,22 @@ export interface ClientOptions {
   readonly retryMsMax?: number;
 }
 
+/** A user of a link, or one that waits for it. */
+export interface LinkWatcher {
+  opened(link: ClientLink): void;
+  lost(error: QuorateError): void;
+}
+
 export interface WantedCluster {
   /** Default: the pool's. */
   readonly own?: Uint8Array | undefined;
   /** Whether another cluster at a given address will do. */
   readonly mayChange: boolean;
+}
+
+interface SharedLink {
+  readonly link: ClientLink;
+  readonly watchers: Set<LinkWatcher>;
 }
 
 const ownOrNext: WantedCluster = { mayChange: true };
@@ -65,6 +77,7 @@ export class ClientPool {
   denial: QuorateError | undefined;
   readonly #options: ClientOptions;
   readonly #links = new Map<string, SharedLink>();
+  readonly #turns = new Map<string, Promise<unknown>>();
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
   /** The addresses that agents have reported: by cluster, then by agent. Other clusters have the same names. */
   readonly #learnt = new Map<string, Map<string, string>>();
@@ -159,10 +172,9 @@ export class ClientPool {
         clearTimeout(timer);
         if (isOver || this.#closed || asked === agents.length) return;
         asked += 1;
-        if (asked < agents.length) timer = setTimeout(silent, silenceMs);
+        if (asked < agents.length) timer = setTimeout(askNext, silenceMs);
         ask(asked - 1);
       };
-      const silent = (): void => (isLineMoving(agents[asked - 1]!) ? void timer?.refresh() : askNext());
       askNext();
     });
   }
@@ -239,9 +251,29 @@ export class ClientPool {
     return fleet;
   }
 
-  /** Shares the link to that address, dialling if needed. Returns a function that releases it. A link that nobody watches closes. */
+  /** What to wait for before `watch`, if that may begin a TLS handshake. Our groups share the turn, as they share the link. */
+  turnToDial(target: string): Promise<unknown> | undefined {
+    if (this.#options.credentials === undefined || this.#links.has(target)) return undefined;
+    return this.#turns.getOrInsertComputed(target, async () =>
+      dialTurn().then(() => this.#turns.delete(target)),
+    );
+  }
+
+  /** See `ClientLink.isJustSecured`. */
+  isJustSecured(target: string): boolean {
+    return this.#links.get(target)?.link.isJustSecured === true;
+  }
+
+  /** Shares the link to that address, dialling if needed. Returns a function that releases it; the last release closes it. */
   watch(target: string, watcher: LinkWatcher, wanted: WantedCluster = ownOrNext): () => void {
-    return this.#links.getOrInsertComputed(target, () => this.#dial(target, wanted)).watch(watcher);
+    const shared = this.#links.get(target) ?? this.#dial(target, wanted);
+    shared.watchers.add(watcher);
+    if (shared.link.isOpen) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
+    return () => {
+      if (!shared.watchers.delete(watcher) || shared.watchers.size > 0) return;
+      if (this.#links.get(target) === shared) this.#links.delete(target);
+      shared.link.close("it is no longer needed");
+    };
   }
 
   /** Idempotent. Calls fail with `error`, now and later. */
@@ -250,7 +282,8 @@ export class ClientPool {
     this.#closed = true;
     this.#closeError = error;
     for (const gateway of this.#gateways) gateway.close(error);
-    for (const link of this.#links.values()) link.close("the client closes");
+    for (const { link } of this.#links.values()) link.close("the client closes");
+    this.#links.clear();
   }
 
   #dial(target: string, { own = this.#cluster, mayChange }: WantedCluster): SharedLink {
@@ -261,18 +294,30 @@ export class ClientPool {
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
     const isGiven = acceptsNewClusterAt?.(target, own) ?? (isFromUser || this.#others.includes(target));
     const isOwnOnly = !isGiven || (!mayChange && cluster === undefined);
-    return new SharedLink(target, {
+    const watchers = new Set<LinkWatcher>();
+    const link = new ClientLink({
       to,
       credentials: this.#options.credentials,
       token: this.#options.token,
       cluster: isOwnOnly ? own : (cluster ?? anyCluster),
       name: this.#options.name ?? "",
-      explain: (error) => {
-        const told = withHintIfUnreachable(error, hintIfUnreachable?.());
-        return isOwnOnly ? unlessForeign(told) : told;
+      opened: () => {
+        // Deferred, so that the link finishes opening first.
+        setImmediate(() => {
+          for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
+        });
       },
-      ended: () => this.#links.delete(target),
+      closed: (error) => {
+        if (this.#links.get(target) === shared) this.#links.delete(target);
+        const left = [...watchers];
+        watchers.clear();
+        const told = withHintIfUnreachable(error, hintIfUnreachable?.());
+        for (const watcher of left) watcher.lost(isOwnOnly ? unlessForeign(told) : told);
+      },
     });
+    const shared: SharedLink = { link, watchers };
+    this.#links.set(target, shared);
+    return shared;
   }
 
   async #reportFrom(
@@ -303,11 +348,7 @@ export class ClientPool {
         lost: fail,
       };
       const stop = this.watch(target, watcher, wanted);
-      const expire = (): void => {
-        if (isLineMoving(target)) timer = answerTimer(timeoutMs, expire);
-        else fail(silentAgent(target, timeoutMs));
-      };
-      let timer = answerTimer(timeoutMs, expire);
+      const timer = answerTimer(timeoutMs, () => fail(silentAgent(target, timeoutMs)));
     });
   }
 }

@@ -54,12 +54,12 @@ export class FileLoader {
     const last = this.#pass;
     const pausedMs = last === undefined ? Infinity : performance.now() - (last.endedAtMs ?? Infinity);
     if (pausedMs < (isLate ? 0 : followMs) || this.#checkOf(head) !== undefined) return false;
-    const pass = { head, checks: isLate };
-    const error = await this.#start(pass).catch((cause: QuorateError) => cause);
-    if (pass !== this.#pass) return false;
-    if (error?.code !== "CANNOT_CONNECT") this.#tried = head;
-    if (error !== undefined) throw error;
-    return true;
+    return this.#follow({ head, checks: isLate });
+  }
+
+  /** Starts the pass that a takeover from this head needs, unless it runs already. Rejects like `follow`. */
+  async preload(head: Head): Promise<void> {
+    if (this.#checkOf(head) === undefined) await this.#follow({ head, checks: true });
   }
 
   /** Whether a pass has read all files of this writer, or has failed in a way that another pass would not mend. */
@@ -79,6 +79,14 @@ export class FileLoader {
   /** Writes no more to the folder. */
   stop(): void {
     this.#pass = undefined;
+  }
+
+  async #follow(pass: Pass): Promise<boolean> {
+    const error = await this.#start(pass).catch((cause: QuorateError) => cause);
+    if (pass !== this.#pass) return false;
+    if (error?.code !== "CANNOT_CONNECT") this.#tried = pass.head;
+    if (error !== undefined) throw error;
+    return true;
   }
 
   /** The pass that checks the files as of this head, if there is one. */

@@ -96,17 +96,6 @@ export class Connection {
     return this.#closed;
   }
 
-  /** It is meant for TLS, and TCP has connected. */
-  get hasBegunTls(): boolean {
-    return isSecure(this.#socket) && !this.#socket.connecting;
-  }
-
-  /** Whether it keeps the process alive. It does by default. */
-  set isReferenced(isReferenced: boolean) {
-    if (isReferenced) this.#socket.ref();
-    else this.#socket.unref();
-  }
-
   /** Bytes handed to the socket and not yet taken by the kernel. */
   get unsentBytes(): number {
     return this.#socket.writableLength;

@@ -35,6 +35,8 @@ export interface DialOptions {
   readonly versionMax?: WireVersion;
   readonly source: FrameSource;
   readonly frameBytesMax: number;
+  /** Called at most once, when the other side has answered our TLS handshake. */
+  readonly secured?: () => void;
   /** Called at most once, when the other side said welcome; gives the handler for what follows. */
   readonly welcomed: (welcome: Welcome, connection: Connection, version: WireVersion) => ConnectionHandler;
   /** Called at most once, instead of `welcomed`: no agent answers there, or it refuses. */
@@ -82,7 +84,7 @@ export function dial(options: DialOptions): Connection {
     if (why !== undefined) fail(why);
   });
   if (typeof to !== "string" && !isSecure(socket)) keepWithinReach(socket, to, fail);
-  if (isSecure(socket)) socket.once("secureConnect", greet);
+  if (isSecure(socket)) socket.once("secureConnect", greet).once("secureConnect", () => options.secured?.());
   else greet();
   return connection;
 }

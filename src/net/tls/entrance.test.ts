@@ -111,7 +111,7 @@ test("we disconnect from a peer that answers with a client's keys, or another ag
   expect(reasons[1]).toContain("it says that it is agent_2, with a certificate of agent_3");
 });
 
-test("a crowd's handshakes begin a few in each turn, and none for a client that has left meanwhile", async () => {
+test("a crowd's handshakes begin a few in each turn, the newest first, and none for a client that has left meanwhile", async () => {
   const { folder } = await TestKeys.make("agent_1");
   const entrance = new Entrance(new Credentials(join(folder, "agent_1.pem")), () => {});
   onTestFinished(() => entrance.close());
@@ -126,16 +126,19 @@ test("a crowd's handshakes begin a few in each turn, and none for a client that 
     () => sockets.filter(({ bytesRead }) => bytesRead).length === clients.length,
     "all have arrived",
   );
-  using emit = vi.spyOn(Server.prototype as { emit(event: string): boolean }, "emit");
+  using emit = vi.spyOn(Server.prototype as { emit(event: string, socket: Socket): boolean }, "emit");
   vi.useFakeTimers({ toFake: ["setImmediate"] });
   onTestFinished(() => void vi.useRealTimers());
   for (const socket of sockets) entrance.take(socket);
   clients[0]!.destroy();
-  await until(() => sockets.some(({ destroyed }) => destroyed), "the hang-up is noticed");
+  await Promise.race(sockets.map(async (socket) => once(socket, "close")));
   const begunAfterTurn = (): number => {
     vi.runOnlyPendingTimers();
     return emit.mock.calls.filter(([event]) => event === "connection").length;
   };
   const begun = [begunAfterTurn(), begunAfterTurn(), begunAfterTurn()];
   expect(begun).toEqual([handshakesPerTurn, 2 * handshakesPerTurn, clients.length - 1]);
+  const first = emit.mock.calls.filter(([event]) => event === "connection").slice(0, handshakesPerTurn);
+  const positions = first.map(([, socket]) => sockets.indexOf(socket));
+  expect(Math.min(...positions)).toBeGreaterThanOrEqual(2 * handshakesPerTurn - 1);
 });

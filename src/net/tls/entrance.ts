@@ -34,6 +34,7 @@ export class Entrance {
   readonly #waiting = new Map<string, { readonly socket: Socket; readonly timer: NodeJS.Timeout }>();
   /** Those of them that wait for their turn, with their first bytes. While we hold these, a socket notices that its client has left. */
   readonly #queued = new Map<Socket, Buffer>();
+  #isScheduled = false;
   /** Sockets with a trusted certificate. */
   readonly #inside = new Set<Socket>();
 
@@ -70,13 +71,16 @@ export class Entrance {
     const timer = setTimeout(() => socket.destroy(), limits.handshakeMsMax).unref();
     this.#waiting.set(where, { socket, timer });
     socket.on("error", () => {});
-    socket.once("close", () => this.#forget(where, socket));
+    socket.once("close", () => {
+      this.#queued.delete(socket);
+      this.#forget(where, socket);
+    });
     socket.once("readable", () => {
       const beginning = socket.read() as Buffer | null;
       if (beginning === null) return;
       if (isHandshake(beginning)) {
-        if (this.#queued.set(socket, beginning).size === 1) setImmediate(() => this.#beginHandshakes());
-        return;
+        this.#queued.set(socket, beginning);
+        return this.#schedule();
       }
       socket.unshift(beginning);
       this.#enter(socket, { where, objection: onlyWithKeys });
@@ -88,13 +92,18 @@ export class Entrance {
     for (const { socket } of this.#waiting.values()) socket.destroy();
   }
 
+  #schedule(): void {
+    if (!this.#isScheduled) setImmediate(() => this.#beginHandshakes());
+    this.#isScheduled = true;
+  }
+
+  /** The newest first: the oldest are about to give up, and if we began with them, a crowd would get nothing finished. */
   #beginHandshakes(): void {
-    let begun = 0;
-    for (const [socket, beginning] of this.#queued) {
-      if (begun === handshakesPerTurn) return void setImmediate(() => this.#beginHandshakes());
+    this.#isScheduled = false;
+    if (this.#queued.size > handshakesPerTurn) this.#schedule();
+    for (const [socket, beginning] of [...this.#queued].slice(-handshakesPerTurn)) {
       this.#queued.delete(socket);
       if (!socket.readable) continue;
-      begun += 1;
       socket.unshift(beginning);
       this.#server.emit("connection", socket);
     }
