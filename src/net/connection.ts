@@ -96,6 +96,11 @@ export class Connection {
     return this.#closed;
   }
 
+  /** A frame is on its way in, and has not stood still for a second. */
+  get isReceiving(): boolean {
+    return this.#reader.isWithinFrame && performance.now() - this.#heardAtMs < 1000;
+  }
+
   /** Bytes handed to the socket and not yet taken by the kernel. */
   get unsentBytes(): number {
     return this.#socket.writableLength;

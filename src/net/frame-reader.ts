@@ -20,6 +20,11 @@ export class FrameReader {
     this.frameBytesMax = frameBytesMax;
   }
 
+  /** The beginning of a frame has arrived, and the rest has not. */
+  get isWithinFrame(): boolean {
+    return this.#partial !== undefined;
+  }
+
   /**
    * Hands the frames in `bytes` to `take`, in order, until it returns false (the connection is given up). The bytes must
    * never change after. Throws `MalformedError` at the first invalid frame; the reader is then unusable.

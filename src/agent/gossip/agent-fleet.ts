@@ -82,6 +82,7 @@ export class AgentFleet {
       speakerOf: (from) => this.#streams.memberAt(from),
       wire: {
         send: (to, message, channel) => {
+          if (this.#streams.holdsBack(message)) return;
           if (channel === "datagram" && this.#datagrams.send(to, message)) return;
           this.#streams.send(hostPortOf(to) as Address, message);
         },

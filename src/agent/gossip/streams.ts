@@ -17,6 +17,7 @@ import type { Credentials } from "../../net/tls/credentials.ts";
 const idleMs = { plain: 30_000, secure: 600_000 } as const;
 /** We do not dial an address again for this time after a refusal: it may be another cluster or program. */
 const refusedMs = 60_000;
+const holdBackMsMax = 10_000;
 
 /** Marks the address of an agent that receives no datagrams. */
 export const streamsOnly = "/tcp";
@@ -49,6 +50,10 @@ class Stream implements ConnectionHandler, FrameSource {
     this.address = address;
     this.#options = options;
     this.#closed = closed;
+  }
+
+  get isReceiving(): boolean {
+    return this.#connection?.isReceiving === true;
   }
 
   attach(connection: Connection, state: "open" | "dialling"): void {
@@ -115,6 +120,7 @@ export class Streams {
   /** By address: when it last refused us. */
   readonly #refusedAtMs = new Map<Address, number>();
   #accepted = 0;
+  #askedAtMs = -Infinity;
   #isClosed = false;
 
   constructor(options: StreamsOptions) {
@@ -123,6 +129,22 @@ export class Streams {
 
   get count(): number {
     return this.#streams.size;
+  }
+
+  /**
+   * Whether to drop this message, on any channel. Our versions make a peer send all that we lack. While that comes from one peer over a thin
+   * link, the others would send it too, and keep us behind for good. The next ping starts over. Some pass, because one peer may be the slow side.
+   */
+  holdsBack({ kind }: GossipMessage): boolean {
+    if (kind !== "versions") return false;
+    const nowMs = performance.now();
+    if (
+      nowMs - this.#askedAtMs < holdBackMsMax &&
+      this.#streams.values().some(({ isReceiving }) => isReceiving)
+    )
+      return true;
+    this.#askedAtMs = nowMs;
+    return false;
   }
 
   send(to: Address, message: GossipMessage): void {

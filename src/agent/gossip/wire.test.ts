@@ -4,7 +4,7 @@
  * for nothing to happen.
  */
 import { createSocket } from "node:dgram";
-import { createServer, type AddressInfo } from "node:net";
+import { createServer, Socket, type AddressInfo } from "node:net";
 import { dirname } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { freePort, Notes, temporaryFolder, until } from "../../../test/support/runtime.ts";
@@ -14,8 +14,9 @@ import type { GossipMessage } from "../../gossip/index.ts";
 import { limits } from "../../core/limits.ts";
 import { parseAddress } from "../../platform/address.ts";
 import { AgentRuntime, type AgentOptions } from "../agent.ts";
-import { type Connection, noSource } from "../../net/connection.ts";
+import { Connection, noSource } from "../../net/connection.ts";
 import { dial } from "../../net/dial.ts";
+import { encodeFrame } from "../../net/frame.ts";
 import { createDataFolder } from "../../files/data-folder.ts";
 import type { Logger } from "../../platform/logger.ts";
 import { systemClock } from "../../platform/clock.ts";
@@ -177,6 +178,26 @@ test("pitfall 71: G3: a stream is closed if an answer is overdue, but not if it 
   expect(awaited).toEqual([]);
   streams.send("stream 1" as Address, nack(1));
   expect(awaited).toEqual([limits.linkSilenceMsMax]);
+});
+
+test("while a large message arrives, an agent rarely asks for ledgers, and again once that stands still", () => {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const streams = new Streams({ self: "a" as AgentId, cluster: fleet, received: () => {} });
+  onTestFinished(() => streams.close());
+  const socket = new Socket();
+  const connection = new Connection(socket, { frame: () => {}, closed: () => {} }, limits.frameBytesMax);
+  streams.accept(connection, "b" as AgentId);
+  const versions: GossipMessage = { kind: "versions", leaves: [], versions: [], wantsAnswer: true };
+  const bytes = Buffer.concat(encodeFrame("gossip", "", new Uint8Array(10_000)).parts);
+  const asked = [];
+  for (let second = 0; second < 24; second++) {
+    if (second < 21) socket.emit("data", bytes.subarray(100 * second, 100 * (second + 1)));
+    expect(streams.holdsBack(nack(1))).toBe(false);
+    if (!streams.holdsBack(versions)) asked.push(second);
+    vi.advanceTimersByTime(1000);
+  }
+  expect(asked).toEqual([0, 10, 20, 21, 22, 23]);
 });
 
 test("a message that is too long for a frame counts as lost", () => {
