@@ -162,7 +162,8 @@ export class Gossip implements Core<GossipProtocol> {
     this.#probing.wake(monotonic, this.#changes);
     if (monotonic >= this.membership.deadline) this.membership.sweep(monotonic, this.#changes);
     if (monotonic >= this.#gossipAt) this.#gossip(monotonic);
-    if (this.#pushPull.wake(monotonic)) this.values.tidy(now);
+    if (this.#pushPull.wake(monotonic))
+      this.values.tidy(now, (member) => this.membership.ageMs(member, monotonic));
     this.#emitEvents(now, out);
   }
 

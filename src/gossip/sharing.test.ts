@@ -34,6 +34,29 @@ describe("an agent", () => {
     expect(agent.core.values.stateOf(k)).toBeUndefined();
   });
 
+  test.for(["waits", "leaves"])(
+    "G8: copies a gone member's values into only half of its ledger, until it %s",
+    (until) => {
+      const timings = { ...gossipProfiles.lan, forgetMs: 2_400_000 };
+      const agent = new SteppedAgent({ known: [aCard("b")], timings });
+      const ledger = new Ledger(agentId("b"), 5);
+      const value = "x".repeat(limits.ledgerBytesMax / 10);
+      for (let number = 0; number < 8; number++) {
+        const key = keyFor(`last/${number}`);
+        agent.act((core, now, out) => core.write(key, { stamp: 1, by: "a#1", value: 1 }, now, out));
+        ledger.write(key, encodeText(JSON.stringify({ stamp: 2, by: "b#1", value })));
+      }
+      agent.hear("b", { kind: "deltas", deltas: [ledger.since(0)], wantsReceipt: false });
+      agent.hear("b", { kind: "news", news: [{ ...aCard("b"), kind: "left", by: agentId("b") }] });
+      const copies = (): number => Math.floor(agent.core.values.own!.byteLength / value.length);
+      agent.runTo(99_000);
+      expect(copies()).toBe(4);
+      if (until === "waits") agent.runTo(200_000);
+      else agent.act((core, now, out) => core.leave(now, out));
+      expect(copies()).toBe(8);
+    },
+  );
+
   test("reports a member whose clock is ahead, once for more keys than an outbox holds", () => {
     const agent = new SteppedAgent({ known: [aCard("b")] });
     const ledger = new Ledger(agentId("b"), 5);

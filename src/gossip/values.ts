@@ -48,6 +48,8 @@ export interface ValuesOptions {
 
 /** A write that a later one replaced is withdrawn after this time, when all agents have the later one. */
 const settledMs = 60 * 60 * 1000;
+/** For this share of `forgetMs`, usually an hour, we expect a member that is gone to return. */
+const mayReturnShare = 1 / 24;
 /** Followed by the generation of the writer's earlier ledger. The entry says up to which sequence that one was copied. */
 const copiedLifePrefix = "life:";
 /**
@@ -223,12 +225,15 @@ export class Values {
     return this.ledgers.of(writer).flatMap((ledger) => this.#drop(ledger));
   }
 
-  /** Cleans up our ledger: copies what would get lost with others, and withdraws what is no longer needed. */
-  tidy({ monotonic: now, wall }: Now): void {
+  /**
+   * Cleans up our ledger: copies what would get lost with others, and withdraws what is no longer needed. `goneMsOf`: for how long
+   * a member has been gone. Without it, this is our last chance to copy.
+   */
+  tidy({ monotonic: now, wall }: Now, goneMsOf: (writer: AgentId) => number = () => Infinity): void {
     this.#copyEarlierLives(now, Math.floor(wall / 1000));
     const own = this.own;
     if (own === undefined) return;
-    this.#copyFromGone(own, now);
+    this.#copyFromGone(own, now, goneMsOf);
     let floor = own.floor;
     let isRecent = false;
     for (const { key, content, sequence } of own.entries()) {
@@ -456,15 +461,19 @@ export class Values {
   /**
    * The ledgers of a member that is gone will be forgotten. If other members have written the same key, the first of
    * them by name copies its entry in time: otherwise a sum would shrink, or a deleted value would come back.
+   *
+   * A member may only have stalled, and copies stay. So at first they fill at most half of our ledger, and leave room for our own writes.
    */
-  #copyFromGone(own: Ledger, now: Micros): void {
+  #copyFromGone(own: Ledger, now: Micros, goneMsOf: (writer: AgentId) => number): void {
+    const bytesMaxFor = ({ writer }: Ledger): number =>
+      limits.ledgerBytesMax / (goneMsOf(writer) < this.#options.forgetMs * mayReturnShare ? 2 : 1);
     const isThere = ({ writer }: Ledger): boolean => this.#options.presenceOf(writer) === "there";
     for (const { key, content } of own.entries()) {
       const sources = this.#sourcesOf(key);
       if (content === undefined || sources.length < 2) continue;
       if (sources.some((source) => source.writer < own.writer && isThere(source))) continue;
       for (const source of sources)
-        if (!isThere(source)) this.#copyEntry(own, key, source, limits.ledgerBytesMax, now);
+        if (!isThere(source)) this.#copyEntry(own, key, source, bytesMaxFor(source), now);
     }
   }
 

@@ -66,7 +66,7 @@ export const gossipStateBugs = [
     pitfall: 64,
     bug: "the values of a member that left are forgotten although others built on them",
     file: values,
-    text: "    this.#copyFromGone(own, now);\n",
+    text: "    this.#copyFromGone(own, now, goneMsOf);\n",
     becomes: "",
     test: valuesTest,
     title: "pitfall 64: sums keep its part, and no value returns that it had removed or replaced",
