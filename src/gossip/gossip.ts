@@ -499,6 +499,7 @@ export class Gossip implements Core<GossipProtocol> {
     const late = now.monotonic - Math.max(this.deadline, this.#lastInputAt);
     this.#lastInputAt = now.monotonic;
     if (late > lateMicrosMax) this.#extendTimeouts(late);
+    if (late > limits.linkSilenceMsMax * 1000) this.#pushPull.exchangeSoon(now.monotonic);
     if (this.#hasNews) return;
     this.#queueEmptyAt = now.monotonic;
     if (this.#gossipAt > now.monotonic) return;

@@ -127,6 +127,13 @@ describe("a probe", () => {
 });
 
 describe("an agent", () => {
+  test("exchanges its state a second after a long suspension, when it has seen which streams are closed", () => {
+    const agent = new SteppedAgent({ known: cardsOf(5) });
+    agent.nowMs = 40_000;
+    agent.runTo(42_000);
+    expect(agent.said("exchange").map(({ atMs }) => atMs)).toEqual([41_000]);
+  });
+
   test("probes each member in turn, with at most two rounds in between", () => {
     const count = 30;
     const agent = new SteppedAgent({ known: cardsOf(count) });

@@ -86,6 +86,14 @@ export class PushPull {
     if (this.#options.membership.roster.count === 0) this.#exchange(prober, "wantsAnswer", now);
   }
 
+  /**
+   * This agent was suspended for so long that its peers have closed their streams, and may take it for dead. An exchange tells it so.
+   * We wait a moment, because a message on a stream that we have not yet seen closed is lost.
+   */
+  exchangeSoon(now: Micros): void {
+    this.#exchangeAt = (now + joinMicros) as Micros;
+  }
+
   /** The member may be back. */
   exchangeIfDead(member: AgentId, now: Micros): void {
     const state = this.#options.membership.roster.get(member);
