@@ -2,6 +2,7 @@
 import {
   assert,
   limits,
+  microsFromMs,
   never,
   unreachable,
   type Address,
@@ -55,6 +56,11 @@ export interface GossipOptions {
 
 /** An agent woken later than this was suspended. It extends its timeouts, since it could not hear any answers. */
 const lateMicrosMax = 100_000;
+/**
+ * After a longer suspension, peers have closed their streams, and may take this agent for dead. An exchange tells it so. We wait a
+ * moment with that, because a message on a stream that we have not yet seen closed is lost.
+ */
+const linkSilenceMicrosMax = microsFromMs(limits.linkSilenceMsMax);
 /** Members that are asked for a receipt at a time. */
 const receiptsAskedMax = 16;
 /** An agent that leaves gives its ledger to so many peers, since some may leave before they have passed it on. */
@@ -499,7 +505,7 @@ export class Gossip implements Core<GossipProtocol> {
     const late = now.monotonic - Math.max(this.deadline, this.#lastInputAt);
     this.#lastInputAt = now.monotonic;
     if (late > lateMicrosMax) this.#extendTimeouts(late);
-    if (late > limits.linkSilenceMsMax * 1000) this.#pushPull.exchangeSoon(now.monotonic);
+    if (late > linkSilenceMicrosMax) this.#pushPull.exchangeSoon(now.monotonic);
     if (this.#hasNews) return;
     this.#queueEmptyAt = now.monotonic;
     if (this.#gossipAt > now.monotonic) return;

@@ -86,10 +86,7 @@ export class PushPull {
     if (this.#options.membership.roster.count === 0) this.#exchange(prober, "wantsAnswer", now);
   }
 
-  /**
-   * This agent was suspended for so long that its peers have closed their streams, and may take it for dead. An exchange tells it so.
-   * We wait a moment, because a message on a stream that we have not yet seen closed is lost.
-   */
+  /** Moves the next regular exchange to a second from now. */
   exchangeSoon(now: Micros): void {
     this.#exchangeAt = (now + joinMicros) as Micros;
   }
@@ -113,7 +110,7 @@ export class PushPull {
     else if (this.isJoining(now)) this.#answered.add(from);
     // When a whole fleet starts, the first peer may know as little as we do. Ask another one soon.
     const { roster } = this.#options.membership;
-    if (roster.thereCount === 0) this.#exchangeAt = (now + joinMicros) as Micros;
+    if (roster.thereCount === 0) this.exchangeSoon(now);
   }
 
   get #isAlone(): boolean {
