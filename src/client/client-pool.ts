@@ -124,7 +124,7 @@ export class ClientPool {
   /**
    * Tries the agents in turn until one answers. Moves on after a failure or a short silence, because a suspended process
    * accepts connections but never answers. While it waits for such an agent, it retries those that failed. Rejects like `connect`.
-   * The cluster that answers becomes ours.
+   * The cluster that answers becomes ours. With TLS, it waits longer for an agent that has answered the handshake, like `AgentSearch`.
    */
   async find(
     wanted: WantedCluster = ownOrNext,
@@ -171,9 +171,13 @@ export class ClientPool {
       const askNext = (): void => {
         clearTimeout(timer);
         if (isOver || this.#closed || asked === agents.length) return;
-        asked += 1;
-        if (asked < agents.length) timer = setTimeout(askNext, silenceMs);
-        ask(asked - 1);
+        const at = asked++;
+        this.inTurn(agents[at]!, () => {
+          clearTimeout(timer);
+          const moveOn = (): unknown => (this.isJustSecured(agents[at]!) ? timer?.refresh() : askNext());
+          if (!isOver && asked < agents.length) timer = setTimeout(moveOn, silenceMs);
+          ask(at);
+        });
       };
       askNext();
     });
@@ -251,12 +255,11 @@ export class ClientPool {
     return fleet;
   }
 
-  /** What to wait for before `watch`, if that may begin a TLS handshake. Our groups share the turn, as they share the link. */
-  turnToDial(target: string): Promise<unknown> | undefined {
-    if (this.#options.credentials === undefined || this.#links.has(target)) return undefined;
-    return this.#turns.getOrInsertComputed(target, async () =>
-      dialTurn().then(() => this.#turns.delete(target)),
-    );
+  /** Calls `begin` at once, or in a later turn if `watch` would begin a TLS handshake. Our groups share the turn, as they share the link. */
+  inTurn(target: string, begin: () => void): void {
+    if (this.#options.credentials === undefined || this.#links.has(target)) return begin();
+    const wait = async (): Promise<unknown> => dialTurn().then(() => this.#turns.delete(target));
+    void this.#turns.getOrInsertComputed(target, wait).then(begin);
   }
 
   /** See `ClientLink.isJustSecured`. */

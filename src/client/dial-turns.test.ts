@@ -1,7 +1,7 @@
 /** Goal: a crowd of clients wastes no TLS handshakes. Method: real sockets, and agents that answer late. */
 import { join } from "node:path";
 import tls from "node:tls";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FakeAgent, testCluster } from "../../test/support/fake-agent.ts";
 import { TestKeys } from "../../test/support/keys.ts";
 import { freePort, until } from "../../test/support/runtime.ts";
@@ -9,7 +9,7 @@ import { limits } from "../core/limits.ts";
 import { wireVersionMax } from "../core/wire-version.ts";
 import { holdTimers, speedUpTimers, turns } from "../net/test-timers.ts";
 import { Credentials } from "../net/tls/credentials.ts";
-import { ClientPool } from "./client-pool.ts";
+import { type ClientOptions, ClientPool } from "./client-pool.ts";
 import { dialsPerTurn } from "./dial-turns.ts";
 import { client, silentServer } from "./test-gateways.ts";
 
@@ -20,6 +20,14 @@ async function agentWithKeys(): Promise<{ agent: FakeAgent; credentials: Credent
   }).start();
   agent.host().lead("leader", "agent_1", 1);
   return { agent, credentials: new Credentials(await keys.add("ann", { isAgent: false })) };
+}
+
+/** Looks for an agent like `connect()`. */
+function opening(options: ClientOptions): ClientPool {
+  const pool = new ClientPool(options);
+  onTestFinished(() => pool.close());
+  pool.open().catch(() => {});
+  return pool;
 }
 
 test("a crowd dials a few at a time, and a client that closes meanwhile not at all", async () => {
@@ -36,6 +44,20 @@ test("a crowd dials a few at a time, and a client that closes meanwhile not at a
   expect(dial).toHaveBeenCalledTimes(crowd.length);
 });
 
+test("so does a crowd that connects for the first time", async () => {
+  const { agent, credentials } = await agentWithKeys();
+  using dial = vi.spyOn(tls, "connect");
+  holdTimers();
+  const crowd = Array.from({ length: 3 * dialsPerTurn }, () =>
+    opening({ agents: [agent.address], credentials }),
+  );
+  await turns(() => dial.mock.calls.length > 0);
+  expect(dial).toHaveBeenCalledTimes(dialsPerTurn);
+  crowd.pop()!.close();
+  await turns(() => crowd.every(({ found }) => found === agent.address));
+  expect(dial).toHaveBeenCalledTimes(crowd.length);
+});
+
 test("the groups of one client share a turn", async () => {
   const { agent, credentials } = await agentWithKeys();
   using watch = vi.spyOn(ClientPool.prototype, "watch");
@@ -45,13 +67,16 @@ test("the groups of one client share a turn", async () => {
   expect(watch).toHaveBeenCalledTimes(1 + dialsPerTurn);
 });
 
-test("a client waits longer for an agent that has answered its TLS handshake, but not for ever", async () => {
+test.each([
+  ["a group", client],
+  ["connect()", opening],
+])("%s waits longer for an agent that has answered its TLS handshake, but not for ever", async (_, start) => {
   const { agent, credentials } = await agentWithKeys();
   const other = await silentServer();
   using identify = vi.spyOn(agent.guard, "identify").mockReturnValue(new Promise(() => {}));
   speedUpTimers();
   const startedAtMs = performance.now();
-  client({ agents: [agent.address, other.address], credentials });
+  start({ agents: [agent.address, other.address], credentials });
   await until(() => other.dials > 0, "it tries the other one");
   expect(identify).toHaveBeenCalledOnce();
   expect(performance.now() - startedAtMs).toBeGreaterThan(limits.clientSilenceMsMax);
