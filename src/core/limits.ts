@@ -320,7 +320,7 @@ const declared = {
   syncMsMax: 1000,
   /** Answers that wait for one client. With more, we stop reading its commands. */
   clientUnreadBytesMax: 1_048_576, // 1 MiB
-  /** agent: A client that reads no answer for this long is disconnected, if 1 MiB of answers is waiting; over HTTP, if any is (streams: after 30 s). */
+  /** agent: A client that reads no answer for this long is disconnected, if 1 MiB of answers is waiting; over HTTP, if any is. Streams are cut after 30 s without room in the socket: over TCP, that can hit a client below 100 KB/s. */
   clientUnreadMsMax: 60_000,
   /** agent: Bodies of HTTP requests that are still arriving, together. More: those over 64 KiB get 429. */
   httpBodiesBytesMax: 67_108_864, // 64 MiB

@@ -2,14 +2,15 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 
-import { endsWithin } from "../platform/ends-within.ts";
+import { Timer } from "../platform/timer.ts";
 import { problemOf } from "./problem.ts";
 import type { Event } from "./route.ts";
 
 /** Heartbeats keep proxies from closing an idle connection, and reveal a client that is gone. */
 const beatMs = 15_000;
-/** A client that reads nothing for this long is disconnected. It can resume after its last event. */
+/** A client is disconnected if its socket takes no slice for this long. It can resume after its last event. */
 const unreadMsMax = 30_000;
+const sliceBytes = 65_536;
 const progressMs = 500;
 
 /** Sends ids without data while a stream is quiet. Otherwise it would resume at an index whose history is gone. */
@@ -82,9 +83,8 @@ export async function sendEvents(
     for await (const { event, id, data } of events) {
       if (response.writableEnded) return;
       const idText = typeof id === "number" ? progress.sending(id) : id;
-      const text = line("event", event) + line("id", idText) + line("data", JSON.stringify(data));
-      if (response.write(`${text}\n`)) continue;
-      await once(response, "drain", { signal: endsWithin(signal, unreadMsMax) });
+      const writing = writeEvent(response, line("event", event) + line("id", idText), data, signal);
+      if (writing !== undefined) await writing;
     }
     response.end();
   } catch (error) {
@@ -92,6 +92,30 @@ export async function sendEvents(
   } finally {
     clearInterval(beat);
   }
+}
+
+/** Returns a promise if the client must read first. The text is made here, because the caller would keep it until the next event. */
+function writeEvent(
+  response: ServerResponse,
+  head: string,
+  data: unknown,
+  signal: AbortSignal,
+): Promise<void> | undefined {
+  const text = `${head}${line("data", JSON.stringify(data))}\n`;
+  if (text.length > sliceBytes) return writeInSlices(response, Buffer.from(text), signal);
+  return response.write(text) ? undefined : drained(response, signal);
+}
+
+/** With one time limit for a whole large event, a slow client would be cut off in it again and again. */
+async function writeInSlices(response: ServerResponse, bytes: Buffer, signal: AbortSignal): Promise<void> {
+  for (let at = 0; at < bytes.length; at += sliceBytes)
+    // oxlint-disable-next-line no-await-in-loop -- in order
+    if (!response.write(bytes.subarray(at, at + sliceBytes))) await drained(response, signal);
+}
+
+async function drained(response: ServerResponse, signal: AbortSignal): Promise<void> {
+  const timer = new Timer(unreadMsMax, () => response.destroy());
+  await once(response, "drain", { signal }).finally(() => timer.clear());
 }
 
 function line(field: string, value: string | undefined): string {
