@@ -10,6 +10,8 @@ import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
 /** After its program was killed, a command has this long to give back its task or lease. */
 const giveBackMsMax = 3000;
+/** After a signal, the reader of a long output has this long to take the rest. */
+const unreadMsMax = 1000;
 
 /** Exits the process at the end. */
 export function runInProcess(): void {
@@ -37,20 +39,23 @@ export function runInProcess(): void {
     process.exit(isOutputLost && code === exitCodes.ok ? exitCodes.unknown : code);
   };
 
-  const interrupts = interruptSignal(() => {
+  const cutShort = (): void => {
     if (isCutShort) return;
     isCutShort = true;
     // Agents that this process started end with it, because they watch their channel to it.
     if (killers.size === 0) exit(exitCodes.interrupted);
     for (const kill of killers) kill();
     setTimeout(() => exit(exitCodes.interrupted), giveBackMsMax);
-  });
+  };
+  const interrupts = interruptSignal(cutShort);
 
   const io: CommandIo = {
     out: process.stdout,
     err: process.stderr,
     environment: process.env,
     job: new OwnJob(),
+    endIfUnread: () =>
+      setInterval(() => process.stdout.writableLength > 0 && cutShort(), unreadMsMax).unref(),
   };
 
   // An error outside of any call: shown like every other error.

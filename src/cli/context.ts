@@ -1,3 +1,4 @@
+import { addAbortListener } from "node:events";
 import type { Command } from "commander";
 
 import type { Json } from "../state/index.ts";
@@ -19,6 +20,7 @@ export class CommandContext {
   json = false;
   exitCode: number = exitCodes.ok;
   readonly #notes: string[] = [];
+  #hasLongOutput = false;
 
   constructor(io: CommandIo, interrupts: AbortSignal) {
     this.io = io;
@@ -85,6 +87,16 @@ export class CommandContext {
       outcome: "unknown",
       exitCode: exitCodes.unknown,
     });
+  }
+
+  /**
+   * Waits for a slow reader, like `less`. Otherwise a long output would gather in memory. From now on, a reader that has stopped
+   * can't keep the command from ending at a signal.
+   */
+  async drained(): Promise<void> {
+    if (!this.#hasLongOutput) addAbortListener(this.interrupts, () => this.io.endIfUnread?.());
+    this.#hasLongOutput = true;
+    await this.printers.out.drained();
   }
 
   /** Prints a result: JSON for programs, or lines for people. */

@@ -173,7 +173,7 @@ function watchCommand(context: CommandContext): Command {
     for await (const change of values.values({ prefix, signal })) {
       const value = change.value === undefined ? "(deleted)" : shownText(change.value);
       context.result(change, [`${shownText(change.key)}  ${value}`]);
-      await context.printers.out.drained();
+      await context.drained();
     }
   });
 }

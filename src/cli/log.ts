@@ -50,7 +50,7 @@ export function logCommand(context: CommandContext): Command {
       }
       count += 1;
       context.result(logged, [lineOf(logged)]);
-      await context.printers.out.drained();
+      await context.drained();
     }
     if (context.interrupts.aborted && follow !== true)
       throw interruption("Interrupted before the end of the log.", "Continue with --from.");

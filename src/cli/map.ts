@@ -76,7 +76,7 @@ export function listCommand(context: CommandContext): Command {
     .argument("[prefix]", "how the keys begin", "")
     .option(...localOption);
   return useGroup(context, command, async ({ log, call }, prefix: string, options: ReadOptions) => {
-    const { out, err } = context.printers;
+    const { err } = context.printers;
     let after: string | undefined;
     do {
       const page = await log.state.map.range({ ...call, at: readAt(options), prefix, after });
@@ -84,8 +84,7 @@ export function listCommand(context: CommandContext): Command {
       if (isEmpty && !context.json) err.line("There are no such keys.");
       for (const entry of page.entries)
         context.result(entry, [`${shownText(entry.key)}  ${shownText(entry.value)}`]);
-      // Otherwise all pages gather in memory if the reader is slow, like `less`.
-      await out.drained();
+      await context.drained();
       after = page.more ? page.entries.at(-1)?.key : undefined;
     } while (after !== undefined);
   });
@@ -212,7 +211,7 @@ export function watchCommand(context: CommandContext): Command {
     for await (const change of map.watch(prefix, { from, signal })) {
       const value = change.value === undefined ? "(deleted)" : shownText(change.value);
       context.result(change, [`${change.index}  ${shownText(change.key)}  ${value}`]);
-      await context.printers.out.drained();
+      await context.drained();
     }
   });
 }

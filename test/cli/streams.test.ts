@@ -1,5 +1,6 @@
 /** Goal: commands lose no work to their standard streams, and take no flags of the programs that they run. Method: real shell pipelines. */
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { expect, test } from "vitest";
@@ -50,6 +51,23 @@ test
     // More than a pipe holds, so this waits for the reader.
     await pipe.writeFile("1\n".repeat(100_000));
     expect(await reading.end("SIGTERM")).toBe(130);
+  },
+);
+
+test.runIf(process.platform === "linux")(
+  "long outputs end at a signal although their reader has stopped",
+  async () => {
+    await using place = new Workplace();
+    await place.serve();
+    await place.run(["put", "k", "x".repeat(900_000)]);
+    const ends = ["watch k --from 1 --json", "list --json"].map(async (line) => {
+      const { child } = place.start(line.split(" "));
+      await once(child.stdout!, "data");
+      child.stdout!.pause();
+      child.kill("SIGTERM");
+      return (await once(child, "exit"))[0] as number;
+    });
+    expect(await Promise.all(ends)).toEqual([130, 130]);
   },
 );
 

@@ -40,6 +40,8 @@ export async function watchRequests(
           command,
           context,
         );
+        // An output that nobody reads must not hold up the command.
+        if (command.length === 0) await context.drained();
       }
       return;
     } catch (error) {

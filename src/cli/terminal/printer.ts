@@ -23,6 +23,8 @@ export interface CommandIo {
   readonly err: OutputStream;
   readonly environment: Environment;
   readonly job?: Job;
+  /** Ends the process soon if `out` is not written by then. */
+  readonly endIfUnread?: () => void;
 }
 
 export class Printer {
