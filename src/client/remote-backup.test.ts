@@ -8,13 +8,13 @@ import { RemoteBackup } from "./remote-backup.ts";
 
 afterEach(() => void vi.restoreAllMocks().useRealTimers());
 
-/** A backup of four pieces. Each call of `send` answers the oldest request. */
-async function slowBackup(signal: AbortSignal) {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
-  const asked: ((answer: object) => void)[] = [];
-  const ask = (kind: string, _group: string, _question: unknown, settle: (answer: object) => void): unknown =>
+/** Each call of `send` answers the oldest request. */
+async function slowBackup(signal: AbortSignal, pieceCount = 4) {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  const asked: ((answer: object | null) => void)[] = [];
+  const ask = (kind: string, _group: string, _question: unknown, settle: (typeof asked)[0]): unknown =>
     kind === "backup"
-      ? settle({ kind: "opened", snapshot: { byteLength: 4, pieceBytes: 1 } })
+      ? settle({ kind: "opened", snapshot: { byteLength: pieceCount, pieceBytes: 1 } })
       : asked.push(settle);
   vi.spyOn(ClientPool.prototype, "watch").mockImplementation((_target, watcher) => {
     watcher.opened({ ask } as unknown as ClientLink);
@@ -22,7 +22,10 @@ async function slowBackup(signal: AbortSignal) {
   });
   const wanted = { agents: ["127.0.0.1:1"], group: "main", at: "local", timeoutMs: 1000, signal } as const;
   const pieces = (await RemoteBackup.open(wanted)).pieces(signal);
-  return { pieces, send: () => asked.shift()!({ bytes: emptyBytes, checksum: 0 }) };
+  return {
+    pieces,
+    send: (piece: object | null = { bytes: emptyBytes, checksum: 0 }) => asked.shift()!(piece),
+  };
 }
 
 test.each(["opens", "is down"])("an agent that is late leaves time for the next, which %s", async (next) => {
@@ -62,6 +65,20 @@ test("the time in which we are suspended does not count against the agent", asyn
   vi.runOnlyPendingTimers();
   send();
   expect((await next).done).toBe(false);
+});
+
+test.each([
+  [1000, "DATA_CORRUPT"],
+  [60_000, "TIMEOUT"],
+])("after our own pause of %i ms, a piece that the agent can't read is %s", async (pauseMs, code) => {
+  const { pieces, send } = await slowBackup(new AbortController().signal, 20);
+  const first = pieces.next();
+  send();
+  await first;
+  vi.advanceTimersByTime(pauseMs);
+  const second = pieces.next();
+  send(null);
+  await expect(second).rejects.toMatchObject({ code });
 });
 
 test("an abort does not wait for the next piece", async () => {

@@ -3,6 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Refusal } from "../core/boundary.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { groupName, type GroupName } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 import { pieceCount, type FiledSnapshot } from "../journal/snapshot-format.ts";
 import type { SnapshotPiece } from "../journal/snapshot-reader.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
@@ -49,6 +50,9 @@ export class RemoteBackup {
   readonly #agent: string;
   readonly #pool: ClientPool;
   readonly #link: ClientLink;
+  #askedAtMs = performance.now();
+  /** We have asked for nothing for so long that the agent may have closed the file. */
+  #wasIdle = false;
 
   private constructor(agent: string, pool: ClientPool, link: ClientLink, snapshot: FiledSnapshot) {
     this.#agent = agent;
@@ -124,7 +128,7 @@ export class RemoteBackup {
   }
 
   /**
-   * All pieces, in order. Rejects with `CANNOT_CONNECT` if the agent is gone, `TIMEOUT` if it hangs, `DATA_CORRUPT` if its
+   * All pieces, in order. Rejects with `CANNOT_CONNECT` if the agent is gone, `TIMEOUT` if it or we hang, `DATA_CORRUPT` if its
    * file is damaged, and `ABORTED`.
    */
   async *pieces(signal: AbortSignal): AsyncGenerator<SnapshotPiece, void, undefined> {
@@ -167,10 +171,13 @@ export class RemoteBackup {
 
   async #piece(number: number): Promise<SnapshotPiece> {
     const { group } = this.snapshot;
+    this.#wasIdle ||= performance.now() - this.#askedAtMs > 0.9 * limits.backupIdleMsMax;
+    this.#askedAtMs = performance.now();
     return new Promise((resolve, reject) => {
       this.#link.ask("backupPiece", group, number, (piece, failure) => {
         if (piece === undefined) reject(notAnswered(this.#agent, group, failure));
-        else if (piece === null) reject(unreadable(this.#agent, `piece ${number}`));
+        else if (piece === null)
+          reject(this.#wasIdle ? closedIdle(this.#agent) : unreadable(this.#agent, `piece ${number}`));
         else resolve(piece);
       });
     });
@@ -283,10 +290,15 @@ function stuck(agent: string, number: number): QuorateError {
   );
 }
 
+function closedIdle(agent: string): QuorateError {
+  const message = `The agent at ${agent} has closed the snapshot, which was not read for a minute.`;
+  return notDone("TIMEOUT", message, "This command was suspended, or its output stalled. Try again.");
+}
+
 function unreadable(agent: string, part: string): QuorateError {
   return notDone(
     "DATA_CORRUPT",
     `The agent at ${agent} can't read ${part} of its snapshot any more.`,
-    "If this command was suspended, try again. Otherwise ask another agent with --agent, and look at that one's disk: quorate doctor.",
+    "Ask another agent with --agent, and look at that one's disk: quorate doctor.",
   );
 }
