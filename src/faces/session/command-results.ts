@@ -56,18 +56,18 @@ export function tryDecode(bytes: Uint8Array): AnswerRead {
   }
 }
 
-/** Says why no answer came in time. `openRefusal`: why there is no session. `isSending`: there is one, and nothing holds it back. */
+/** Says why no answer came in time. `blockedBy`: why there is no session, or no room in it. `isSending`: there is one, and nothing holds it back. */
 export function timeoutError(
   pending: PendingCommand,
   gateway: Gateway,
-  openRefusal: Refusal | undefined,
+  blockedBy: Refusal | undefined,
   isSending: boolean,
 ): QuorateError {
   const { outcome } = pending;
   const requestId = pending.idFor(outcome);
   const problem = gateway.problem();
   if (problem !== undefined) return errorForCall(problem, outcome, requestId);
-  const refusal = pending.refusal ?? openRefusal;
+  const refusal = pending.refusal ?? blockedBy;
   if (pending.neverAppended && pending.place !== "retrying" && refusal !== undefined) {
     if (refusal.kind === "overloaded") return unansweredError("OVERLOADED", outcome, requestId);
     if (refusal.kind === "diskFull") return unansweredError("DISK_FULL", outcome, requestId);

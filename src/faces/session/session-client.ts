@@ -256,7 +256,8 @@ export class SessionClient implements CommandOwner {
     if (pending.burst !== undefined) pending.deadlineMs = extendedDeadline(pending.burst, answeredMs);
     if (pending.deadlineMs > nowMs) return this.#waiters.add(pending, nowMs);
     const isSending = this.#session !== 0 && !this.#queue.isHeld;
-    const refusal = this.#session === 0 ? this.#pool.refusal : undefined;
+    const ahead = pending.place === "queue" ? this.#window.get(this.#window.lowest)?.refusal : undefined;
+    const refusal = this.#session === 0 ? this.#pool.refusal : ahead?.kind === "diskFull" ? ahead : undefined;
     const error = timeoutError(pending, this.#gateway, refusal, isSending);
     if (pending.outlivesTimeout) pending.goOnWithoutCaller(error);
     else this.#leave(pending, error);

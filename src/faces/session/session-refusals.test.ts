@@ -121,14 +121,16 @@ describe("refusals", () => {
     expect(await lost).toMatchObject({ code: "NO_QUORUM", outcome: "unknown", requestId: "@1.2" });
   });
 
-  test("a full disk until the time-out: DISK_FULL, not done", async () => {
-    const it = await opened();
+  test("a full disk until the time-out: DISK_FULL, not done, also for a command that waits behind", async () => {
+    const it = await opened({ unsettledMax: 1 });
     const lost = rejectionOf(run(it, "lost", { timeoutMs: 100 }));
+    const queued = rejectionOf(run(it, "queued", { timeoutMs: 50 }));
     for (let round = 0; round < 120; round++) {
       it.clock.advance(1);
       while (it.gateway.inFlight.length > 0) it.gateway.refuse({ kind: "diskFull" });
     }
-    expect(await lost).toMatchObject({ code: "DISK_FULL", outcome: "notDone" });
+    for (const error of [await lost, await queued])
+      expect(error).toMatchObject({ code: "DISK_FULL", outcome: "notDone" });
   });
 
   test("with a request id, an earlier call may have had the effect, so the outcome is unknown", async () => {
