@@ -1,6 +1,7 @@
 /** Unary gRPC calls over Node's HTTP/2. Messages use field numbers instead of a schema, since we need only a few. */
 import {
   type ClientHttp2Session,
+  type ClientHttp2Stream,
   connect,
   type IncomingHttpHeaders,
   type SecureClientSessionOptions,
@@ -44,6 +45,7 @@ const wireTypes = { number: 0, bytes: 2 } as const;
 const prefixBytes = 5;
 /** With HTTP/2's default of 64 KiB, a large answer would take a round trip for each piece. */
 const windowBytes = 2 ** 25;
+const sliceBytes = 65_536;
 
 interface Use {
   readonly origin: string;
@@ -63,7 +65,10 @@ export class GrpcClient {
     this.#tls = tls;
   }
 
-  /** Rejects with the server's or the connection's error, or with an `AbortError` on timeout. */
+  /**
+   * Rejects with the server's or the connection's error, or with an `AbortError` on timeout. The timeout starts anew with each slice
+   * that the server takes, because a new connection needs seven round trips for a MiB.
+   */
   async call(
     origin: string,
     method: string,
@@ -81,14 +86,16 @@ export class GrpcClient {
       "content-type": "application/grpc",
       te: "trailers",
     };
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(), timeoutMs);
     try {
-      const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
-      const stream = session.request({ ...headers, ...metadata }, { signal });
+      const stream = session.request({ ...headers, ...metadata }, { signal: late.signal });
       const said: IncomingHttpHeaders = {};
       // A refusal may come in the headers, without trailers.
       for (const event of ["response", "trailers"])
         stream.on(event, (more: IncomingHttpHeaders) => Object.assign(said, more));
-      const body = Buffer.concat((await stream.end(framed(message)).toArray()) as Buffer[]);
+      upload(stream, framed(message), () => timer.refresh());
+      const body = Buffer.concat((await stream.toArray()) as Buffer[]);
       if (said["grpc-status"] !== "0") throw new Error(refusalIn(said));
       if (body.length < prefixBytes || body.readUInt32BE(1) !== body.length - prefixBytes)
         throw new Error("the answer is incomplete");
@@ -100,6 +107,8 @@ export class GrpcClient {
       this.#end(session);
       const { code, cause } = error as NodeJS.ErrnoException;
       throw code === "ERR_HTTP2_STREAM_CANCEL" && cause instanceof Error ? cause : error;
+    } finally {
+      clearTimeout(timer);
     }
   }
 
@@ -131,6 +140,16 @@ export class GrpcClient {
     // The pending call gets the same error.
     return session.on("error", () => {});
   }
+}
+
+/** One slice after the other. Node would join slices that wait, and report them together. */
+function upload(stream: ClientHttp2Stream, bytes: Uint8Array, progressed: () => void): void {
+  if (bytes.length <= sliceBytes) return void stream.end(bytes);
+  stream.write(bytes.subarray(0, sliceBytes), (error) => {
+    if (error || stream.destroyed) return;
+    progressed();
+    upload(stream, bytes.subarray(sliceBytes), progressed);
+  });
 }
 
 function framed(message: Message): Uint8Array {
