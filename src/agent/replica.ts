@@ -443,7 +443,8 @@ function isStopPending(error: Error): error is QuorateError & { readonly cause: 
 async function storageOf(files: StoredFiles, warn: (what: string) => void): Promise<Storage & Disposable> {
   const { writer } = files;
   let limit = Infinity;
-  let isFull = false;
+  /** For the next snapshot, and for commands that were accepted already. */
+  let reserveBytes = 0;
   const snapshotBytes = (): number =>
     Math.max(0, ...[...files.byPath].map(([path, { end }]) => (path.startsWith("snapshots/") ? end : 0)));
   const fits = (byteLength: number): boolean => {
@@ -451,22 +452,17 @@ async function storageOf(files: StoredFiles, warn: (what: string) => void): Prom
     warn("is near its quota: compact and defragment it, or raise its quota and ?quota=");
     return false;
   };
-  const hasRoom = (more: number): boolean => fits(snapshotBytes() + more);
-  const hasRoomForLog = (): boolean => hasRoom(3 * smallJournal.segmentBytes);
   const timer = setInterval(() => void look(), roomCheckMs).unref();
   const look = async (): Promise<void> => {
     const { writtenBytes } = writer;
     const room = await writer.engine.room().catch(() => limit - writtenBytes);
     limit = writtenBytes + (room ?? Infinity);
-    // It is not enough to refuse new segments: etcd keeps the old content of a recycled one until it is compacted.
-    isFull = !hasRoomForLog();
+    reserveBytes = snapshotBytes() + 3 * smallJournal.segmentBytes;
     if (room !== undefined) return;
     clearInterval(timer);
     warn("tells its size only to root, so writes are not refused near its quota");
   };
   await look();
-  // A start needs one new segment. It takes next to no room while it is empty, and without it we could not even serve reads.
-  let segmentsCreated = 0;
   return {
     disks: ({ path, disk, snapshots }) => {
       // The journal opens its files in this same tick.
@@ -477,17 +473,17 @@ async function storageOf(files: StoredFiles, warn: (what: string) => void): Prom
           files,
           prefix: "journal/",
           syncTimes: disk.syncTimes,
-          hasRoom: () => segmentsCreated++ === 0 || hasRoomForLog(),
         }),
         snapshots: mirroredDisk({
           local: snapshots,
           files,
           prefix: "snapshots/",
-          hasRoom: () => hasRoom(0),
+          hasRoom: () => fits(snapshotBytes()),
           // The state may have grown far beyond the last snapshot.
           mayWrite: fits,
         }),
-        journal: { ...smallJournal, isDiskFull: () => isFull },
+        // We refuse commands, but no segment: the agent would stop if accepted commands needed it.
+        journal: { ...smallJournal, isDiskFull: () => !fits(reserveBytes) },
       };
     },
     isCurrent: () => writer.holds,

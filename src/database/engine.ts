@@ -53,7 +53,7 @@ export interface Engine {
   head(): Promise<Head | undefined>;
   /** Commits atomically if the head is as expected, else resolves to false. If it rejects, the outcome is unknown. */
   commit(expected: Head | "none" | "any", transaction: Transaction): Promise<boolean>;
-  /** For each key, up to `count` parts after it, in order. Takes up to `limits.operations` keys. */
+  /** For each key, the next parts in order: up to `count`, and fewer than two only if no more follow or `count` is 1. Takes up to `limits.operations` keys. */
   parts(after: readonly PartKey[], count: number): Promise<readonly (readonly Part[])[]>;
   /** How many more bytes we may store. Undefined if we may not ask. */
   room(): Promise<number | undefined>;

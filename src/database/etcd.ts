@@ -30,6 +30,12 @@ const txn = { compare: 1, success: 2 } as const;
 const login = { name: 1, password: 2 } as const;
 const answers = { kvs: 2, responses: 3, succeeded: 2, token: 2, dbSize: 3, dbSizeInUse: 9 } as const;
 
+/** The parts after `key` and before `end`. */
+interface KeyRange {
+  readonly key: PartKey;
+  readonly end?: PartKey | undefined;
+}
+
 export class Etcd implements Engine {
   readonly name: string;
   /** By default etcd takes 1.5 MiB and 128 operations. */
@@ -41,6 +47,8 @@ export class Etcd implements Engine {
   readonly #client: GrpcClient;
   /** Why each member has failed since the last answer. */
   readonly #faults = new Map<string, string>();
+  /** Where a range has last met the folder's end. Few keys follow, so an open range from there is cheap. */
+  #lastFile = Infinity;
   #turn = 0;
   #answerMs = answerMs.least;
   #token: string | undefined;
@@ -118,21 +126,46 @@ export class Etcd implements Engine {
     return (await this.#call("KV/Txn", request)).number(answers.succeeded) === 1;
   }
 
+  /**
+   * etcd visits all keys of a range, whatever its limit. With 55,000 parts, open ranges of two standbys kept a core busy. So a range
+   * ends in the next file that we know of, and we ask again only if that finds too little.
+   */
   async parts(after: readonly PartKey[], limit: number): Promise<readonly (readonly Part[])[]> {
-    const ranges = after.map((key) => ({
+    const files = after.map(([file]) => file).toSorted((a, b) => a - b);
+    const asked = after.map((key): KeyRange => {
+      const next = files.find((file) => file > key[0]) ?? key[0] + 1;
+      return { key, end: key[0] < this.#lastFile ? [next, limit] : undefined };
+    });
+    const pages = await this.#pages(asked, limit);
+    const again = asked.filter(({ end }, at) => end !== undefined && pages[at]!.length < Math.min(limit, 2));
+    if (again.length === 0) return pages;
+    const open = await this.#pages(
+      again.map(({ key }) => ({ key })),
+      limit,
+    );
+    return pages.map((page, at) => open[again.indexOf(asked[at]!)] ?? page);
+  }
+
+  async #pages(asked: readonly KeyRange[], limit: number): Promise<readonly (readonly Part[])[]> {
+    const ranges = asked.map(({ key, end }) => ({
       [operation.range]: {
         [range.key]: `${this.#key(key)}\0`,
-        [range.end]: `${this.#prefix}parts0`,
+        [range.end]: end === undefined ? `${this.#prefix}parts0` : this.#key(end),
         [range.limit]: limit,
       },
     }));
     // A transaction that only reads goes through no log.
     const answer = await this.#read("KV/Txn", { [txn.success]: ranges }, answerMs.most);
-    return this.#within(answer, answers.responses)
+    const pages = this.#within(answer, answers.responses)
       .flatMap((response) => this.#within(response, operation.range))
       .map((page) =>
         this.#within(page, answers.kvs).map((found) => partIn(found) ?? this.#damaged("a part of a file")),
       );
+    for (const [at, page] of pages.entries()) {
+      const { key, end } = asked[at]!;
+      if (end === undefined && page.length < limit) this.#lastFile = page.at(-1)?.file ?? key[0];
+    }
+    return pages;
   }
 
   /** Old revisions count until etcd compacts them. Some releases tell their size only to the role `root`. */

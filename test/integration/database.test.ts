@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
 import { postgresPrograms, type PostgresServer, startPostgres } from "../../bench/postgres.ts";
+import type { Head } from "../../src/database/engine.ts";
+import { GrpcClient } from "../../src/database/grpc.ts";
 import { Etcd } from "../../src/database/etcd.ts";
 import { schema } from "../../src/database/postgres.ts";
 import { Notes } from "../support/runtime.ts";
@@ -618,6 +620,47 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     const { map } = tight.group().state;
     expect(await map.get("k", slow)).toMatchObject({ value: "b" });
     await expect(map.put("k", "c", { timeoutMs: 1000 })).rejects.toMatchObject({ code: "DISK_FULL" });
+  });
+
+  test("in etcd stays active if a burst of writes reaches the quota", async () => {
+    const room = vi.spyOn(Etcd.prototype, "room").mockResolvedValue(14e6);
+    onTestFinished(() => room.mockRestore());
+    const notes = new Notes();
+    await using agent = await Agent.start({ id: "a", dataDir: urls.etcd(), logger: notes });
+    // From now on, the replica only counts what it writes.
+    room.mockRejectedValue(new Error("no answer"));
+    const { map } = agent.group().state;
+    const put = async (key: number) => map.put(String(key), "x".repeat(900_000), slow);
+    void Promise.allSettled(Array.from({ length: 20 }, async (_, key) => put(key)));
+    await expect.poll(() => notes.lines.join(), { timeout: slow.timeoutMs }).toMatch(/is full|stops/);
+    // A linearizable read waits for the commands that were accepted.
+    expect(await map.size(slow)).toBeLessThan(20);
+    expect(notes.lines.join()).not.toContain("stops");
+  });
+
+  test("in etcd is read in closed ranges, except at its end, and no part is missed", async () => {
+    const engine = await openEngine(urls.etcd());
+    onTestFinished(async () => engine.close());
+    const keys = ["1,0", "1,1", "1,2", "2,0", "2,7", "2,9", "5,0", "5,1", "6,0", "6,1"];
+    const keyOf = (text: string) => text.split(",").map(Number) as [number, number];
+    const puts = keys
+      .map(keyOf)
+      .map(([file, part]) => ({ file, part, at: 0, length: 1, bytes: Uint8Array.of(1) }));
+    await engine.commit("any", { head: {} as Head, puts, deletes: [] });
+    const after = async (count: number, ...from: string[]): Promise<string[][]> =>
+      (await engine.parts(from.map(keyOf), count)).map((page) =>
+        page.map(({ file, part }) => `${file},${part}`),
+      );
+    for (const count of [1, 2, 3, 20])
+      for (const [at, key] of keys.entries()) {
+        const [page = []] = await after(count, key);
+        const rest = keys.slice(at + 1, at + 1 + count);
+        expect(page).toEqual(rest.slice(0, Math.max(page.length, 2)));
+      }
+    using call = vi.spyOn(GrpcClient.prototype, "call");
+    expect(await after(1, "1,2", "2,9", "5,1", "6,1")).toEqual([["2,0"], ["5,0"], ["6,0"], []]);
+    expect(JSON.stringify(call.mock.calls).match(/parts0/g)).toHaveLength(1);
+    expect(call).toHaveBeenCalledOnce();
   });
 
   test("in etcd logs that others have filled it, also while nothing is written", async () => {
