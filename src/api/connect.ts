@@ -4,6 +4,7 @@ import type { QuorateError } from "../core/errors.ts";
 import { groupDefault, groupName, type GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { withHintIfUnreachable, type ClientOptions, ClientPool, silentAgent } from "../client/client-pool.ts";
+import { dialTurn } from "../client/dial-turns.ts";
 import {
   agentSocketsIn,
   credentialsIn,
@@ -208,7 +209,10 @@ export class ClientHost extends GroupHost {
  * that long for an agent to start. Emits a warning if the agents that it finds belong to another project.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Host> {
-  const host = await openHost(checkConnect(options), options.timeoutMs === undefined ? "fail" : "wait");
+  const checked = checkConnect(options);
+  // Before the timeout begins: the wait behind this process's other handshakes says nothing about the agents.
+  if (checked.keys !== undefined) await dialTurn();
+  const host = await openHost(checked, options.timeoutMs === undefined ? "fail" : "wait");
   const notice = options.agents === undefined && options.data === undefined ? strangersNotice() : undefined;
   if (notice !== undefined) process.emitWarning(notice);
   return host;

@@ -7,7 +7,10 @@ import { once } from "node:events";
 import { connect as dial, createServer, type Socket } from "node:net";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
+import tls from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { dialsPerTurn } from "../client/dial-turns.ts";
+import { silentServer } from "../client/test-gateways.ts";
 import { limits } from "../core/limits.ts";
 import { holdTimers, turns } from "../net/test-timers.ts";
 import { Agent, connect, type RunningAgent } from "./agent-face.ts";
@@ -223,4 +226,19 @@ describe("an agent does not start", () => {
     const client = await complaint(async () => connect({ agents: ["10.0.0.1:7400"] }));
     expect(client).toMatch(/^DENIED: .* `quorate keys`/);
   });
+});
+
+test("a crowd of connect() calls dials a few at a time", async () => {
+  const keys = await (await TestKeys.make("a")).add("ann", { isAgent: false });
+  const { address } = await silentServer();
+  using secured = vi.spyOn(tls, "connect");
+  const end = new AbortController();
+  const crowd = Array.from({ length: 2 * dialsPerTurn }, async () =>
+    connect({ agents: [address], keys, signal: end.signal }),
+  );
+  await turns(() => secured.mock.calls.length > 0);
+  expect(secured).toHaveBeenCalledTimes(dialsPerTurn);
+  await turns(() => secured.mock.calls.length === crowd.length);
+  end.abort();
+  await Promise.all(crowd.map(async (one) => expect(one).rejects.toMatchObject({ code: "ABORTED" })));
 });

@@ -218,11 +218,13 @@ export class AgentSearch {
         this.#drop(contact, this.#withOutages(target, error));
       },
     };
-    this.#pool.inTurn(target, () => {
-      if (contact !== this.#candidate) return;
+    const begin = (): void => {
       this.#startAnswerTimer(contact);
       contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
-    });
+    };
+    const turn = this.#pool.turnToDial(target);
+    if (turn === undefined) begin();
+    else void turn.then(() => contact === this.#candidate && begin());
   }
 
   /** `DENIED` ends a caller's wait. One agent's expired keys must not do that while agents that served us are only down. */

@@ -124,7 +124,7 @@ export class ClientPool {
   /**
    * Tries the agents in turn until one answers. Moves on after a failure or a short silence, because a suspended process
    * accepts connections but never answers. While it waits for such an agent, it retries those that failed. Rejects like `connect`.
-   * The cluster that answers becomes ours. With TLS, it waits longer for an agent that has answered the handshake, like `AgentSearch`.
+   * The cluster that answers becomes ours.
    */
   async find(
     wanted: WantedCluster = ownOrNext,
@@ -172,12 +172,12 @@ export class ClientPool {
         clearTimeout(timer);
         if (isOver || this.#closed || asked === agents.length) return;
         const at = asked++;
-        this.inTurn(agents[at]!, () => {
-          clearTimeout(timer);
-          const moveOn = (): unknown => (this.isJustSecured(agents[at]!) ? timer?.refresh() : askNext());
-          if (!isOver && asked < agents.length) timer = setTimeout(moveOn, silenceMs);
-          ask(at);
-        });
+        // Otherwise each client of a crowd would make a TLS handshake with every agent.
+        const isAtWork = (): boolean =>
+          this.isJustSecured(agents[at]!) && endsAt - performance.now() > 0.75 * timeoutMs;
+        if (asked < agents.length)
+          timer = setTimeout(() => (isAtWork() ? timer?.refresh() : askNext()), silenceMs);
+        ask(at);
       };
       askNext();
     });
@@ -255,11 +255,12 @@ export class ClientPool {
     return fleet;
   }
 
-  /** Calls `begin` at once, or in a later turn if `watch` would begin a TLS handshake. Our groups share the turn, as they share the link. */
-  inTurn(target: string, begin: () => void): void {
-    if (this.#options.credentials === undefined || this.#links.has(target)) return begin();
-    const wait = async (): Promise<unknown> => dialTurn().then(() => this.#turns.delete(target));
-    void this.#turns.getOrInsertComputed(target, wait).then(begin);
+  /** What to wait for before `watch`, if that may begin a TLS handshake. Our groups share the turn, as they share the link. */
+  turnToDial(target: string): Promise<unknown> | undefined {
+    if (this.#options.credentials === undefined || this.#links.has(target)) return undefined;
+    return this.#turns.getOrInsertComputed(target, async () =>
+      dialTurn().then(() => this.#turns.delete(target)),
+    );
   }
 
   /** See `ClientLink.isJustSecured`. */

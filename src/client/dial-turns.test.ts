@@ -9,7 +9,7 @@ import { limits } from "../core/limits.ts";
 import { wireVersionMax } from "../core/wire-version.ts";
 import { holdTimers, speedUpTimers, turns } from "../net/test-timers.ts";
 import { Credentials } from "../net/tls/credentials.ts";
-import { type ClientOptions, ClientPool } from "./client-pool.ts";
+import { ClientPool } from "./client-pool.ts";
 import { dialsPerTurn } from "./dial-turns.ts";
 import { client, silentServer } from "./test-gateways.ts";
 
@@ -20,14 +20,6 @@ async function agentWithKeys(): Promise<{ agent: FakeAgent; credentials: Credent
   }).start();
   agent.host().lead("leader", "agent_1", 1);
   return { agent, credentials: new Credentials(await keys.add("ann", { isAgent: false })) };
-}
-
-/** Looks for an agent like `connect()`. */
-function opening(options: ClientOptions): ClientPool {
-  const pool = new ClientPool(options);
-  onTestFinished(() => pool.close());
-  pool.open().catch(() => {});
-  return pool;
 }
 
 test("a crowd dials a few at a time, and a client that closes meanwhile not at all", async () => {
@@ -44,20 +36,6 @@ test("a crowd dials a few at a time, and a client that closes meanwhile not at a
   expect(dial).toHaveBeenCalledTimes(crowd.length);
 });
 
-test("so does a crowd that connects for the first time", async () => {
-  const { agent, credentials } = await agentWithKeys();
-  using dial = vi.spyOn(tls, "connect");
-  holdTimers();
-  const crowd = Array.from({ length: 3 * dialsPerTurn }, () =>
-    opening({ agents: [agent.address], credentials }),
-  );
-  await turns(() => dial.mock.calls.length > 0);
-  expect(dial).toHaveBeenCalledTimes(dialsPerTurn);
-  crowd.pop()!.close();
-  await turns(() => crowd.every(({ found }) => found === agent.address));
-  expect(dial).toHaveBeenCalledTimes(crowd.length);
-});
-
 test("the groups of one client share a turn", async () => {
   const { agent, credentials } = await agentWithKeys();
   using watch = vi.spyOn(ClientPool.prototype, "watch");
@@ -67,18 +45,35 @@ test("the groups of one client share a turn", async () => {
   expect(watch).toHaveBeenCalledTimes(1 + dialsPerTurn);
 });
 
-test.each([
-  ["a group", client],
-  ["connect()", opening],
-])("%s waits longer for an agent that has answered its TLS handshake, but not for ever", async (_, start) => {
+test("a client waits longer for an agent that has answered its TLS handshake, but not for ever", async () => {
   const { agent, credentials } = await agentWithKeys();
   const other = await silentServer();
   using identify = vi.spyOn(agent.guard, "identify").mockReturnValue(new Promise(() => {}));
   speedUpTimers();
   const startedAtMs = performance.now();
-  start({ agents: [agent.address, other.address], credentials });
+  client({ agents: [agent.address, other.address], credentials });
   await until(() => other.dials > 0, "it tries the other one");
   expect(identify).toHaveBeenCalledOnce();
   expect(performance.now() - startedAtMs).toBeGreaterThan(limits.clientSilenceMsMax);
   expect(performance.now() - startedAtMs).toBeLessThan(limits.handshakeMsMax);
+});
+
+test.each([
+  [5000, 1250],
+  [1000, 250],
+])("so does a new client with a timeout of %i ms, for a quarter of it", async (connectTimeoutMs, waitMs) => {
+  const { agent, credentials } = await agentWithKeys();
+  const other = await silentServer();
+  using identify = vi.spyOn(agent.guard, "identify").mockReturnValue(new Promise(() => {}));
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  using dial = vi.spyOn(tls, "connect");
+  const pool = new ClientPool({ agents: [agent.address, other.address], credentials, connectTimeoutMs });
+  onTestFinished(() => pool.close());
+  pool.open().catch(() => {});
+  await turns(() => identify.mock.calls.length > 0);
+  vi.advanceTimersByTime(waitMs);
+  expect(dial).toHaveBeenCalledOnce();
+  vi.advanceTimersByTime(200);
+  expect(dial).toHaveBeenCalledTimes(2);
 });
