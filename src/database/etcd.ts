@@ -19,6 +19,7 @@ const endedToken = /auth token|revision of auth|revision in header/;
 const tlsOptions = { cacert: "ca", cert: "cert", key: "key" } as const;
 /** A part's value begins with `at` (6 bytes) and `length` (4). */
 const headerBytes = 10;
+const longFileParts = 256;
 
 const range = { key: 1, end: 2, limit: 3 } as const;
 const keyValue = { key: 1, value: 5 } as const;
@@ -128,13 +129,15 @@ export class Etcd implements Engine {
 
   /**
    * etcd visits all keys of a range, whatever its limit. With 55,000 parts, open ranges of two standbys kept a core busy. So a range
-   * ends in the next file that we know of, and we ask again only if that finds too little.
+   * ends in the next file that we know of, and we ask again only if that finds too little. Pages of short files stay open, because
+   * one of them may span many files, and spares as many round trips.
    */
   async parts(after: readonly PartKey[], limit: number): Promise<readonly (readonly Part[])[]> {
     const files = after.map(([file]) => file).toSorted((a, b) => a - b);
     const asked = after.map((key): KeyRange => {
       const next = files.find((file) => file > key[0]) ?? key[0] + 1;
-      return { key, end: key[0] < this.#lastFile ? [next, limit] : undefined };
+      const isClosed = key[0] < this.#lastFile && (limit <= 2 || key[1] >= longFileParts);
+      return { key, end: isClosed ? [next, limit] : undefined };
     });
     const pages = await this.#pages(asked, limit);
     const again = asked.filter(({ end }, at) => end !== undefined && pages[at]!.length < Math.min(limit, 2));

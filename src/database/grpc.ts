@@ -45,7 +45,7 @@ const wireTypes = { number: 0, bytes: 2 } as const;
 const prefixBytes = 5;
 /** With HTTP/2's default of 64 KiB, a large answer would take a round trip for each piece. */
 const windowBytes = 2 ** 25;
-const sliceBytes = 65_536;
+const sliceBytesMin = 65_536;
 
 interface Use {
   readonly origin: string;
@@ -144,11 +144,13 @@ export class GrpcClient {
 
 /** One slice after the other. Node would join slices that wait, and report them together. */
 function upload(stream: ClientHttp2Stream, bytes: Uint8Array, progressed: () => void): void {
-  if (bytes.length <= sliceBytes) return void stream.end(bytes);
-  stream.write(bytes.subarray(0, sliceBytes), (error) => {
+  // Each slice costs a turn of the event loop, so it has all that the server would take now.
+  const length = Math.max(sliceBytesMin, stream.session?.state.remoteWindowSize ?? 0);
+  if (bytes.length <= length) return void stream.end(bytes);
+  stream.write(bytes.subarray(0, length), (error) => {
     if (error || stream.destroyed) return;
     progressed();
-    upload(stream, bytes.subarray(sliceBytes), progressed);
+    upload(stream, bytes.subarray(length), progressed);
   });
 }
 

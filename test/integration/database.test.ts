@@ -641,7 +641,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
   test("in etcd is read in closed ranges, except at its end, and no part is missed", async () => {
     const engine = await openEngine(urls.etcd());
     onTestFinished(async () => engine.close());
-    const keys = ["1,0", "1,1", "1,2", "2,0", "2,7", "2,9", "5,0", "5,1", "6,0", "6,1"];
+    const keys = ["1,0", "1,1", "1,2", "2,0", "2,300", "2,301", "5,0", "5,1", "6,0", "6,1"];
     const keyOf = (text: string) => text.split(",").map(Number) as [number, number];
     const puts = keys
       .map(keyOf)
@@ -657,8 +657,9 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
         const rest = keys.slice(at + 1, at + 1 + count);
         expect(page).toEqual(rest.slice(0, Math.max(page.length, 2)));
       }
+    expect(await after(20, "1,0")).toEqual([keys.slice(1)]);
     using call = vi.spyOn(GrpcClient.prototype, "call");
-    expect(await after(1, "1,2", "2,9", "5,1", "6,1")).toEqual([["2,0"], ["5,0"], ["6,0"], []]);
+    expect(await after(1, "1,2", "2,301", "5,1", "6,1")).toEqual([["2,0"], ["5,0"], ["6,0"], []]);
     expect(JSON.stringify(call.mock.calls).match(/parts0/g)).toHaveLength(1);
     expect(call).toHaveBeenCalledOnce();
   });
