@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 
 import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
-import { dieOfCtrlCUnderShell, dieOfSignal, interruptSignal, killers } from "./interrupts.ts";
+import { dieOfCtrlCUnderShell, dieOfSignal, interruptSignal, killers, whenUnread } from "./interrupts.ts";
 import { hasFlag } from "./options.ts";
 import { run } from "./program.ts";
 import { leaveTerminal, OwnJob } from "./terminal/job.ts";
@@ -10,8 +10,6 @@ import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
 /** After its program was killed, a command has this long to give back its task or lease. */
 const giveBackMsMax = 3000;
-/** After a signal, the reader of a long output has this long to take the rest. */
-const unreadMsMax = 1000;
 
 /** Exits the process at the end. */
 export function runInProcess(): void {
@@ -54,8 +52,7 @@ export function runInProcess(): void {
     err: process.stderr,
     environment: process.env,
     job: new OwnJob(),
-    endIfUnread: () =>
-      setInterval(() => process.stdout.writableLength > 0 && cutShort(), unreadMsMax).unref(),
+    endIfUnread: () => whenUnread(process.stdout, cutShort),
   };
 
   // An error outside of any call: shown like every other error.

@@ -9,6 +9,8 @@ import { interruption } from "./failure.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export const repeatsIgnoredMs = 1500;
+/** After a signal, a long output is given up if its reader takes nothing for this long. */
+const unreadMsMax = 2000;
 
 /** Shells report a program killed by a signal as 128 plus the signal's number. */
 export const signalExitCode = 128;
@@ -58,6 +60,18 @@ export function dieOfCtrlCUnderShell(): void {
   for (const stream of [process.stdin, process.stdout, process.stderr])
     (Reflect.get(stream, "_handle") as { setBlocking?(is: true): void } | undefined)?.setBlocking?.(true);
   process.removeAllListeners("SIGINT").kill(process.pid, "SIGINT");
+}
+
+/** Calls `then` once the reader of `output` has stopped. A slow one still gets whole lines. */
+export function whenUnread(output: { readonly writableLength: number }, then: () => void): void {
+  // `writableLength` falls only once a whole write is done. The handle counts what is left of it.
+  const handle = Reflect.get(output, "_handle") as { readonly writeQueueSize?: number } | undefined;
+  const unread = (): number => output.writableLength + (handle?.writeQueueSize ?? 0);
+  let before = unread();
+  setInterval(() => {
+    if (before > 0 && unread() === before) then();
+    before = unread();
+  }, unreadMsMax).unref();
 }
 
 export async function untilInterrupted(signal: AbortSignal): Promise<void> {

@@ -23,7 +23,7 @@ export interface CommandIo {
   readonly err: OutputStream;
   readonly environment: Environment;
   readonly job?: Job;
-  /** Ends the process soon if `out` is not written by then. */
+  /** From now on, ends the process if the reader of `out` stops. */
   readonly endIfUnread?: () => void;
 }
 
