@@ -151,3 +151,23 @@ it("neither keeps the process alive nor piles up renewals in a long outage", asy
   expect([client.waiters.count, send.mock.calls.length]).toEqual([0, 2]);
   expect(lease.remainingMs).toBe(0);
 });
+
+it("the holders of one client share a timer, renew on time, and leave no timer", async () => {
+  const { small, client, renew, held } = holding();
+  await small.pass(130);
+  const { clock } = client;
+  using after = vi.spyOn(clock, "after");
+  const renewedAtMs = new Set<number>();
+  const options = { client, what: () => "", ttlMs: 3000, askedAtMs: clock.passedMs() };
+  const others = Array.from(
+    { length: 100 },
+    () => new KeepAlive({ ...options, renew: async () => renewedAtMs.add(clock.passedMs()).size > 0 }),
+  );
+  expect(after).not.toHaveBeenCalled();
+  await small.pass(1100);
+  expect([renew.mock.calls.length, ...renewedAtMs]).toEqual([1, options.askedAtMs + 1000]);
+  for (const one of [held, ...others]) one.end("was released");
+  after.mockClear();
+  await small.pass(2000);
+  expect(after).not.toHaveBeenCalled();
+});

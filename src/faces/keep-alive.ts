@@ -53,9 +53,41 @@ export function checkTtlMs(ttlMs: unknown = ttlMsDefault): number {
   return checkWhole("ttlMs", ttlMs, ttlMsMin, limits.leaseMsMax);
 }
 
+/** One timer for all that a client holds. With one each, 50,000 idle leases took a third of a core. */
+class Checks {
+  readonly #clock: FaceClock;
+  readonly #all = new Set<() => void>();
+  #timer: FaceTimer | undefined;
+
+  constructor(clock: FaceClock) {
+    this.#clock = clock;
+  }
+
+  add(check: () => void): void {
+    if (this.#all.size === 0) this.#arm();
+    this.#all.add(check);
+  }
+
+  delete(check: () => void): void {
+    if (this.#all.delete(check) && this.#all.size === 0) this.#timer?.clear();
+  }
+
+  #arm(): void {
+    this.#timer = this.#clock.after(checkIntervalMs, () => {
+      this.#arm();
+      for (const check of this.#all) check();
+    });
+  }
+}
+
+const checksByClient = new WeakMap<GroupClient, Checks>();
+const newChecks = ({ clock }: GroupClient): Checks => new Checks(clock);
+
 export class KeepAlive {
   readonly #options: KeepAliveOptions;
   readonly #clock: FaceClock;
+  readonly #checks: Checks;
+  readonly #checkNow = (): void => this.#check();
   /** Created lazily: an abort costs more than everything else that a short lock does here. */
   #ending: AbortController | undefined;
   /** Why it is no longer held, as the end of the error message. */
@@ -65,6 +97,7 @@ export class KeepAlive {
   /** Infinity while a renewal is in flight. */
   #renewAtMs = Number.POSITIVE_INFINITY;
   #lookedAtMs: number;
+  /** Set only if something is due before the client's next check. */
   #timer: FaceTimer | undefined;
   #wasAsleep = false;
   #wasSignalRead = false;
@@ -77,11 +110,13 @@ export class KeepAlive {
     const { client, giveBack } = options;
     this.#options = options;
     this.#clock = client.clock;
+    this.#checks = checksByClient.getOrInsertComputed(client, newChecks);
     this.#clusterChangesAtGrant = client.clusterChanges;
     this.#clusterChanges = client.clusterChanges;
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
     if (this.isOver) return;
+    this.#checks.add(this.#checkNow);
     this.#check();
     // Also without `giveBack`, because `beforeClosing` pins the client's session.
     this.#cancelGiveBack = client.beforeClosing(giveBack ?? (async () => {}));
@@ -154,6 +189,7 @@ export class KeepAlive {
   end(because: string): void {
     if (this.#endedBecause !== undefined) return;
     this.#timer?.clear();
+    this.#checks.delete(this.#checkNow);
     this.#certainUntilMs = 0;
     this.#endedBecause = because;
     this.#cancelGiveBack?.();
@@ -206,7 +242,7 @@ export class KeepAlive {
     if (!mayRenewLate) this.end("could not be renewed in time");
   }
 
-  /** Checks whether it has expired or must be renewed, and sets the timer for the next check. */
+  /** Checks whether it has expired or must be renewed, and sets a timer if either comes soon. */
   #check(): void {
     const nowMs = this.#clock.passedMs();
     this.#endIfLate(nowMs, this.#mayRenewLate);
@@ -220,9 +256,9 @@ export class KeepAlive {
     if (isReplaced ? this.#renewAtMs < Number.POSITIVE_INFINITY : this.#renewAtMs <= nowMs)
       void this.#renew();
     const endMs = this.#certainUntilMs > nowMs ? this.#certainUntilMs : Number.POSITIVE_INFINITY;
-    const nextMs = Math.min(endMs, this.#renewAtMs, nowMs + checkIntervalMs);
+    const delayMs = Math.min(endMs, this.#renewAtMs) - nowMs;
     this.#timer?.clear();
-    this.#timer = this.#clock.after(nextMs - nowMs, () => this.#check());
+    this.#timer = delayMs < checkIntervalMs ? this.#clock.after(delayMs, this.#checkNow) : undefined;
   }
 
   async #renew(): Promise<void> {
