@@ -152,7 +152,7 @@ const declared = {
   leaseClaimsPerStayMax: 256,
   /** state: Leases that one command acquires or releases. Clients send several commands for more. */
   leasesPerCommandMax: 32,
-  /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. Expired ones count until removed: each request for a new lease checks up to two. */
+  /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. Expired ones count, and slow `list`, until removed: each request for a new lease checks up to two. */
   leasesMax: 100_000,
   /** state: Gates and rules in one state, finished gates included; an unfinished one counts twice. More: `REJECTED`, until some are deleted (`gates.forget`). */
   gatesMax: 1_000_000,

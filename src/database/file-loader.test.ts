@@ -286,3 +286,17 @@ test.each(["removed", "renamed"])(
     expect(await stage.takeOver()).toEqual(fate === "removed" ? {} : { "journal/b": "new" });
   },
 );
+
+test("files with very many parts are deleted in several transactions, so that each renews the lease in time", async () => {
+  const { files, engine } = await Stage.start();
+  const paths = ["journal/a", "journal/b", "journal/c"];
+  for (const path of paths) files.create(path);
+  await files.writer.flush();
+  using commit = vi.spyOn(engine, "commit");
+  for (const path of paths) {
+    vi.spyOn(files.byPath.get(path)!, "partCount", "get").mockReturnValue(15_000);
+    files.remove(path);
+  }
+  await files.writer.flush();
+  expect(commit.mock.calls.map(([, { deletes }]) => deletes.length).filter(Boolean)).toEqual([2, 1]);
+});

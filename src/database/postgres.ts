@@ -147,8 +147,9 @@ export class Postgres implements Engine {
     if (deletes.length > 0) {
       const bounds = deletes.map(([from, to]) => [...from, ...to]);
       const ranges = lists(...[0, 1, 2, 3].map((column) => bounds.map((row) => row[column]!)));
+      // Without BETWEEN, the planner scans the whole table for two to six ranges.
       steps.push(`deleted AS (DELETE FROM quorate_parts p USING head, ${ranges} AS d (a, b, y, z)
-        WHERE p.folder = $1 AND (p.file, p.part) >= (a, b) AND (p.file, p.part) <= (y, z))`);
+        WHERE p.folder = $1 AND p.file BETWEEN a AND y AND (p.file, p.part) >= (a, b) AND (p.file, p.part) <= (y, z))`);
     }
     if (puts.length > 0) {
       // All bytes go as one parameter: in an array they would be sent as hexadecimal text.

@@ -29,6 +29,10 @@ export class StoredFile {
     this.number = number;
   }
 
+  get partCount(): number {
+    return this.#extents.length;
+  }
+
   /** Notes a part. Returns those that it makes obsolete. */
   add({ part, at, length }: Part): readonly number[] {
     const end = at + length;
@@ -129,9 +133,9 @@ export class StoredFiles {
   }
 
   remove(path: string): void {
-    const { number } = this.byPath.get(path)!;
+    const { number, partCount } = this.byPath.get(path)!;
     this.byPath.delete(path);
-    this.writer.delete([number, 0], [number, lastNumber]);
+    this.writer.delete([number, 0], [number, lastNumber], partCount);
   }
 
   #name(file: StoredFile, path: string): void {

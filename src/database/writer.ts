@@ -21,12 +21,14 @@ const retryMs = 50;
 const epochsNamed = 4;
 /** For the key and the fields of a part. */
 const partOverheadBytes = 200;
+/** A transaction ends once it deletes this many parts. After a snapshot, deleting all old segments in one could outlast the lease. */
+const deletedPartsMax = 20_000;
 
 type Amendment = Partial<Pick<Head, "address" | "leaseMs" | "generation" | "stopped">>;
 
 type PartWrite =
   | { readonly kind: "put"; readonly part: Part }
-  | { readonly kind: "delete"; readonly first: PartKey; readonly last: PartKey }
+  | { readonly kind: "delete"; readonly first: PartKey; readonly last: PartKey; readonly count: number }
   | { readonly kind: "amend"; readonly fields: Amendment }
   | { readonly kind: "sync"; readonly done: (error?: Error) => void };
 
@@ -109,8 +111,9 @@ export class Writer {
     this.#changes.push({ kind: "put", part });
   }
 
-  delete(first: PartKey, last: PartKey): void {
-    this.#changes.push({ kind: "delete", first, last });
+  /** `count`: how many parts that is, if they may be many. */
+  delete(first: PartKey, last: PartKey, count = 1): void {
+    this.#changes.push({ kind: "delete", first, last, count });
   }
 
   /** Calls `done` once all changes so far are stored; never synchronously. */
@@ -178,9 +181,9 @@ export class Writer {
   #nextTransaction(): { transaction: Transaction; syncs: (() => void)[] } {
     const { limits } = this.engine;
     let head = { ...this.#head, number: this.#head.number + 1 };
-    let [puts, bytes] = [[] as Part[], 0];
+    let [puts, bytes, deletedCount] = [[] as Part[], 0, 0];
     const [deletes, syncs] = [[] as [PartKey, PartKey][], [] as (() => void)[]];
-    while (this.#changes.count > 0) {
+    while (this.#changes.count > 0 && deletedCount < deletedPartsMax) {
       const change = this.#changes.peek();
       bytes += partOverheadBytes + (change.kind === "put" ? change.part.bytes.length : 0);
       if (bytes > limits.bytes || puts.length + deletes.length >= limits.operations) break;
@@ -193,6 +196,7 @@ export class Writer {
         const { first, last } = change;
         puts = puts.filter((put) => !isWithin(put, first, last));
         deletes.push([first, last]);
+        deletedCount += change.count;
       } else if (change.kind === "amend") head = { ...head, ...change.fields };
       else syncs.push(change.done);
       this.#changes.take();
