@@ -157,15 +157,18 @@ it("the holders of one client share a timer, renew on time, and leave no timer",
   await small.pass(130);
   const { clock } = client;
   using after = vi.spyOn(clock, "after");
-  const renewedAtMs = new Set<number>();
+  const renewedAtMs: number[] = [];
   const options = { client, what: () => "", ttlMs: 3000, askedAtMs: clock.passedMs() };
   const others = Array.from(
     { length: 100 },
-    () => new KeepAlive({ ...options, renew: async () => renewedAtMs.add(clock.passedMs()).size > 0 }),
+    () => new KeepAlive({ ...options, renew: async () => renewedAtMs.push(clock.passedMs()) > 0 }),
   );
   expect(after).not.toHaveBeenCalled();
+  const gone = [0, 99, 98, 50, 1, 97];
+  for (const at of gone) others[at]!.end("was released");
   await small.pass(1100);
-  expect([renew.mock.calls.length, ...renewedAtMs]).toEqual([1, options.askedAtMs + 1000]);
+  expect(renew).toHaveBeenCalledOnce();
+  expect(renewedAtMs).toEqual(Array.from({ length: 100 - gone.length }, () => options.askedAtMs + 1000));
   for (const one of [held, ...others]) one.end("was released");
   after.mockClear();
   await small.pass(2000);

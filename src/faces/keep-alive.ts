@@ -14,6 +14,7 @@ import { limits } from "../core/limits.ts";
 import { certainUntil } from "../state/index.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
 import { isTemporary, isUnreachable, silenceMsMax } from "./call.ts";
+import { type Check, Checks } from "./checks.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checkWhole, ordinaryCall, type CheckedCall } from "./options.ts";
 
@@ -53,41 +54,14 @@ export function checkTtlMs(ttlMs: unknown = ttlMsDefault): number {
   return checkWhole("ttlMs", ttlMs, ttlMsMin, limits.leaseMsMax);
 }
 
-/** One timer for all that a client holds. With one each, 50,000 idle leases took a third of a core. */
-class Checks {
-  readonly #clock: FaceClock;
-  readonly #all = new Set<() => void>();
-  #timer: FaceTimer | undefined;
-
-  constructor(clock: FaceClock) {
-    this.#clock = clock;
-  }
-
-  add(check: () => void): void {
-    if (this.#all.size === 0) this.#arm();
-    this.#all.add(check);
-  }
-
-  delete(check: () => void): void {
-    if (this.#all.delete(check) && this.#all.size === 0) this.#timer?.clear();
-  }
-
-  #arm(): void {
-    this.#timer = this.#clock.after(checkIntervalMs, () => {
-      this.#arm();
-      for (const check of this.#all) check();
-    });
-  }
-}
-
 const checksByClient = new WeakMap<GroupClient, Checks>();
-const newChecks = ({ clock }: GroupClient): Checks => new Checks(clock);
+const newChecks = ({ clock }: GroupClient): Checks => new Checks(clock, checkIntervalMs);
 
 export class KeepAlive {
   readonly #options: KeepAliveOptions;
   readonly #clock: FaceClock;
   readonly #checks: Checks;
-  readonly #checkNow = (): void => this.#check();
+  readonly #ownCheck: Check | undefined;
   /** Created lazily: an abort costs more than everything else that a short lock does here. */
   #ending: AbortController | undefined;
   /** Why it is no longer held, as the end of the error message. */
@@ -116,7 +90,7 @@ export class KeepAlive {
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
     if (this.isOver) return;
-    this.#checks.add(this.#checkNow);
+    this.#ownCheck = this.#checks.add(() => this.#check());
     this.#check();
     // Also without `giveBack`, because `beforeClosing` pins the client's session.
     this.#cancelGiveBack = client.beforeClosing(giveBack ?? (async () => {}));
@@ -189,7 +163,7 @@ export class KeepAlive {
   end(because: string): void {
     if (this.#endedBecause !== undefined) return;
     this.#timer?.clear();
-    this.#checks.delete(this.#checkNow);
+    if (this.#ownCheck !== undefined) this.#checks.delete(this.#ownCheck);
     this.#certainUntilMs = 0;
     this.#endedBecause = because;
     this.#cancelGiveBack?.();
@@ -244,6 +218,7 @@ export class KeepAlive {
 
   /** Checks whether it has expired or must be renewed, and sets a timer if either comes soon. */
   #check(): void {
+    if (this.#endedBecause !== undefined) return;
     const nowMs = this.#clock.passedMs();
     this.#endIfLate(nowMs, this.#mayRenewLate);
     this.#lookedAtMs = nowMs;
@@ -258,7 +233,7 @@ export class KeepAlive {
     const endMs = this.#certainUntilMs > nowMs ? this.#certainUntilMs : Number.POSITIVE_INFINITY;
     const delayMs = Math.min(endMs, this.#renewAtMs) - nowMs;
     this.#timer?.clear();
-    this.#timer = delayMs < checkIntervalMs ? this.#clock.after(delayMs, this.#checkNow) : undefined;
+    this.#timer = delayMs < checkIntervalMs ? this.#clock.after(delayMs, () => this.#check()) : undefined;
   }
 
   async #renew(): Promise<void> {
@@ -285,6 +260,6 @@ export class KeepAlive {
       this.#hasRenewalFailed = true;
       this.#renewAtMs = this.#clock.passedMs() + ttlMs / 20;
     }
-    if (this.#endedBecause === undefined) this.#check();
+    this.#check();
   }
 }

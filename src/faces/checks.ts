@@ -1,0 +1,43 @@
+/** Runs the checks of all that a client holds on one timer. With a timer each, 50,000 idle leases took a third of a core. */
+import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
+
+export interface Check {
+  readonly run: () => void;
+  place: number;
+}
+
+export class Checks {
+  readonly #clock: FaceClock;
+  readonly #intervalMs: number;
+  /** A `Set` would cost each lock a quarter more CPU (`NumberTable` says why), and a `NumberTable` is slow to walk. */
+  readonly #all: Check[] = [];
+  #timer: FaceTimer | undefined;
+
+  constructor(clock: FaceClock, intervalMs: number) {
+    this.#clock = clock;
+    this.#intervalMs = intervalMs;
+  }
+
+  /** `run` may still be called once after `delete`, if another check has deleted it. */
+  add(run: () => void): Check {
+    if (this.#all.length === 0) this.#arm();
+    const check = { run, place: this.#all.length };
+    this.#all.push(check);
+    return check;
+  }
+
+  /** Call it once for each check. */
+  delete({ place }: Check): void {
+    const last = this.#all.pop()!;
+    if (place < this.#all.length) this.#all[place] = last;
+    last.place = place;
+    if (this.#all.length === 0) this.#timer?.clear();
+  }
+
+  #arm(): void {
+    this.#timer = this.#clock.after(this.#intervalMs, () => {
+      this.#arm();
+      for (const { run } of this.#all.slice()) run();
+    });
+  }
+}
