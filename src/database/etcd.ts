@@ -19,6 +19,7 @@ const endedToken = /auth token|revision of auth|revision in header/;
 const tlsOptions = { cacert: "ca", cert: "cert", key: "key" } as const;
 /** A part's value begins with `at` (6 bytes) and `length` (4). */
 const headerBytes = 10;
+/** From this part on, a file counts as long: many more parts may follow it. */
 const longFileParts = 256;
 
 const range = { key: 1, end: 2, limit: 3 } as const;

@@ -145,7 +145,8 @@ export class GrpcClient {
 /** One slice after the other. Node would join slices that wait, and report them together. */
 function upload(stream: ClientHttp2Stream, bytes: Uint8Array, progressed: () => void): void {
   // Each slice costs a turn of the event loop, so it has all that the server would take now.
-  const length = Math.max(sliceBytesMin, stream.session?.state.remoteWindowSize ?? 0);
+  const allowed = bytes.length > sliceBytesMin ? stream.session?.state.remoteWindowSize : undefined;
+  const length = Math.max(sliceBytesMin, allowed ?? 0);
   if (bytes.length <= length) return void stream.end(bytes);
   stream.write(bytes.subarray(0, length), (error) => {
     if (error || stream.destroyed) return;

@@ -1,6 +1,9 @@
 /** Runs the checks of all that a client holds on one timer. With a timer each, 50,000 idle leases took a third of a core. */
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
 
+/** How often we check the clock, and so how soon a holder's signal aborts after a sleep. */
+export const checkIntervalMs = 500;
+
 export interface Check {
   readonly run: () => void;
   place: number;
@@ -8,14 +11,12 @@ export interface Check {
 
 export class Checks {
   readonly #clock: FaceClock;
-  readonly #intervalMs: number;
   /** A `Set` would cost each lock a quarter more CPU (`NumberTable` says why), and a `NumberTable` is slow to walk. */
   readonly #all: Check[] = [];
   #timer: FaceTimer | undefined;
 
-  constructor(clock: FaceClock, intervalMs: number) {
+  constructor(clock: FaceClock) {
     this.#clock = clock;
-    this.#intervalMs = intervalMs;
   }
 
   /** `run` may still be called once after `delete`, if another check has deleted it. */
@@ -35,7 +36,7 @@ export class Checks {
   }
 
   #arm(): void {
-    this.#timer = this.#clock.after(this.#intervalMs, () => {
+    this.#timer = this.#clock.after(checkIntervalMs, () => {
       this.#arm();
       for (const { run } of this.#all.slice()) run();
     });

@@ -8,6 +8,7 @@ import type { GatewayListener } from "../net/gateway.ts";
 import type { AskingGateway } from "../net/asking-gateway.ts";
 import { closedError } from "./call.ts";
 import { nodeFaceClock, type FaceClock } from "../platform/face-clock.ts";
+import { Checks } from "./checks.ts";
 import { LastSeen } from "./session/last-seen.ts";
 import { QuestionSender } from "./session/questions.ts";
 import { SessionClient } from "./session/session-client.ts";
@@ -39,6 +40,7 @@ export class GroupClient {
   readonly gateway: AskingGateway;
   readonly proposer: string;
   readonly clock: FaceClock;
+  readonly checks: Checks;
   readonly waiters: Waiters;
   readonly session: SessionClient;
   readonly questions: QuestionSender;
@@ -65,6 +67,7 @@ export class GroupClient {
   constructor(options: GroupClientOptions) {
     this.gateway = options.gateway;
     this.clock = options.clock ?? nodeFaceClock;
+    this.checks = new Checks(this.clock);
     this.waiters = new Waiters(this.clock, options.hold, this.weak);
     this.proposer = options.proposer;
     this.#signer = options.signer;

@@ -14,7 +14,7 @@ import { limits } from "../core/limits.ts";
 import { certainUntil } from "../state/index.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
 import { isTemporary, isUnreachable, silenceMsMax } from "./call.ts";
-import { type Check, Checks } from "./checks.ts";
+import { type Check, checkIntervalMs } from "./checks.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checkWhole, ordinaryCall, type CheckedCall } from "./options.ts";
 
@@ -37,8 +37,6 @@ const ttlMsDefault = 10_000;
 /** With a shorter TTL, a brief delay on any machine would lose the lease. */
 export const ttlMsMin = 100;
 
-/** How often we check the clock, and so how soon the signal aborts after a sleep. */
-const checkIntervalMs = 500;
 /** If this long passed between two checks, the machine slept or the process was paused. */
 const sleepMsMin = 2000;
 
@@ -54,13 +52,9 @@ export function checkTtlMs(ttlMs: unknown = ttlMsDefault): number {
   return checkWhole("ttlMs", ttlMs, ttlMsMin, limits.leaseMsMax);
 }
 
-const checksByClient = new WeakMap<GroupClient, Checks>();
-const newChecks = ({ clock }: GroupClient): Checks => new Checks(clock, checkIntervalMs);
-
 export class KeepAlive {
   readonly #options: KeepAliveOptions;
   readonly #clock: FaceClock;
-  readonly #checks: Checks;
   readonly #ownCheck: Check | undefined;
   /** Created lazily: an abort costs more than everything else that a short lock does here. */
   #ending: AbortController | undefined;
@@ -84,13 +78,12 @@ export class KeepAlive {
     const { client, giveBack } = options;
     this.#options = options;
     this.#clock = client.clock;
-    this.#checks = checksByClient.getOrInsertComputed(client, newChecks);
     this.#clusterChangesAtGrant = client.clusterChanges;
     this.#clusterChanges = client.clusterChanges;
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
     if (this.isOver) return;
-    this.#ownCheck = this.#checks.add(() => this.#check());
+    this.#ownCheck = client.checks.add(() => this.#check());
     this.#check();
     // Also without `giveBack`, because `beforeClosing` pins the client's session.
     this.#cancelGiveBack = client.beforeClosing(giveBack ?? (async () => {}));
@@ -163,7 +156,7 @@ export class KeepAlive {
   end(because: string): void {
     if (this.#endedBecause !== undefined) return;
     this.#timer?.clear();
-    if (this.#ownCheck !== undefined) this.#checks.delete(this.#ownCheck);
+    if (this.#ownCheck !== undefined) this.#options.client.checks.delete(this.#ownCheck);
     this.#certainUntilMs = 0;
     this.#endedBecause = because;
     this.#cancelGiveBack?.();

@@ -127,7 +127,7 @@ export const leaseBugs = [
   {
     pitfall: 11,
     bug: "a holder that has only the lease's signal hears late that the machine slept",
-    file: "src/faces/keep-alive.ts",
+    file: "src/faces/checks.ts",
     text: "const checkIntervalMs = 500;",
     becomes: "const checkIntervalMs = 60_000;",
     unseen,
