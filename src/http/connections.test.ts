@@ -1,7 +1,8 @@
 /** Goal: no client keeps others out, and an agent that closes waits for none. Method: a running agent, and bare sockets that do what libraries don't. */
 import { once } from "node:events";
-import { Server } from "node:http";
+import { Server, ServerResponse } from "node:http";
 import { connect, Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { limits } from "../core/limits.ts";
@@ -57,6 +58,18 @@ test("a request that arrives byte by byte is answered, and does not block others
     if (client.socket.bytesWritten < 4) await expectHealth(agent);
   }
   await client.reads('"agent":"a"');
+});
+
+test("a crowd of requests is served over several turns, so that heartbeats go on", async () => {
+  const agent = await runningAgent();
+  const clients = Array.from({ length: 200 }, () => new Client(agent, health));
+  for (const client of clients) await client.reads("200 OK");
+  using end = vi.spyOn(ServerResponse.prototype, "end");
+  for (const { socket } of clients) socket.write(health);
+  for (let answered = 0; answered < clients.length; answered = end.mock.calls.length) {
+    await nextTurn();
+    expect(end.mock.calls.length - answered).toBeLessThanOrEqual(64);
+  }
 });
 
 test("each request of a connection is checked for a foreign host or origin", async () => {

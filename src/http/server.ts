@@ -10,7 +10,6 @@ import type { AgentRuntime } from "../agent/agent.ts";
 import { limits } from "../core/limits.ts";
 import { isLoopback } from "../platform/address.ts";
 import { tooManyFiles } from "../platform/open-files.ts";
-import { LoopScheduler } from "../platform/scheduler.ts";
 import type { Visitor } from "../net/tls/entrance.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { answer, refuse } from "./api.ts";
@@ -27,6 +26,8 @@ import { turnAway } from "./turn-away.ts";
 const waitingMax = 8;
 /** We answer this many more with an error. Node keeps each request in memory, so after that we disconnect. */
 const refusedMax = 24;
+/** A thousand requests in one turn can take longer than an election timeout. We count them, because most of their work follows in microtasks. */
+const batchMax = 64;
 
 interface HttpConnection {
   readonly visitor: Visitor;
@@ -121,10 +122,17 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
  * follows at once, and takes their commands as one batch.
  */
 function batching(agent: AgentRuntime): (serve: () => void) => void {
-  const scheduler = new LoopScheduler();
-  return (serve) => {
-    scheduler.soon(serve);
+  const waiting: (() => void)[] = [];
+  const serveBatch = (): void => {
+    if (waiting.length > batchMax) planBatch();
+    for (const serve of waiting.splice(0, batchMax)) serve();
+  };
+  const planBatch = (): void => {
+    setImmediate(serveBatch);
     agent.expectCalls();
+  };
+  return (serve) => {
+    if (waiting.push(serve) === 1) planBatch();
   };
 }
 
