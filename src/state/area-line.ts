@@ -27,62 +27,53 @@ function conflict(one: AreaRequest, other: AreaRequest): boolean {
   return anyOverlap(one.areas, other.areas);
 }
 
-/** What a renewal does not change. */
-type Place = Pick<AreaRequest, "turn" | "holder">;
-
+/**
+ * A cache: its answers depend only on the requests of the last `update`. Sixty waiters for a folder with a thousand held files make
+ * 60,000 conflicts, so an update touches only those of new and ended requests.
+ */
 export class AreaLine {
-  readonly #requests: readonly AreaRequest[];
+  #requests: readonly AreaRequest[] = [];
   /** Empty if none waits. */
-  readonly #byTurn = new Map<number, AreaRequest>();
-  /** By the turn of each waiting request: the held requests that block it, and the earlier ones that it queues behind. */
-  readonly #blockers = new Map<number, Place[]>();
-  /** Holder → those that it waits for. */
-  readonly #waitsFor = new Map<string, Set<string>>();
-  /** By the turn of each waiting request: all that it conflicts with, sorted by turn. */
-  readonly #conflicts = new Map<number, readonly AreaRequest[]>();
+  #byTurn = new Map<number, AreaRequest>();
+  /** By the turn of each waiting request: the turns of all that it conflicts with. */
+  #conflicts = new Map<number, Set<number>>();
+  /** By the turn of each waiting request: the earlier ones that it queues behind. */
+  #ahead = new Map<number, readonly AreaRequest[]>();
+  /** Holder → those that it waits for. Only holders that wait themselves, since no other can be part of a cycle. */
+  #waitsFor = new Map<string, Set<string>>();
 
-  /**
-   * `requests` must be sorted by turn. `before`: an earlier line of the same state. A request's areas never change, so we compare only
-   * those that are new since then.
-   */
-  constructor(requests: readonly AreaRequest[], before?: AreaLine) {
-    this.#requests = requests;
+  /** `requests` must be sorted by turn. */
+  update(requests: readonly AreaRequest[]): void {
     const waiting = requests.filter(({ token }) => token === 0);
-    if (waiting.length === 0) return;
-    const byTurn = this.#byTurn;
-    for (const request of requests) byTurn.set(request.turn, request);
-    const added = requests.filter(({ turn }) => before === undefined || !before.#byTurn.has(turn));
-    const rivalsOf = ({ turn }: Place): readonly AreaRequest[] => this.#conflicts.get(turn)!;
-    for (const request of waiting) {
-      const known = before && before.#conflicts.get(request.turn);
-      this.#conflicts.set(request.turn, [
-        ...(known ?? []).flatMap(({ turn }) => byTurn.get(turn) ?? []),
-        ...(known ? added : requests).filter((other) => conflict(request, other)),
-      ]);
-      this.#blockers.set(request.turn, []);
-      for (const other of rivalsOf(request)) if (other.token > 0) this.#add(request, other);
-    }
+    // Most commands only renew a request.
+    if (waiting.length + this.#conflicts.size === 0 || this.#isOf(requests)) return;
+    this.#findConflicts(waiting.length === 0 ? [] : requests, waiting);
+    this.#waitsFor = new Map(waiting.map(({ holder }) => [holder, new Set()]));
+    this.#ahead = new Map();
+    const heldByWaiters = requests.filter(({ token, holder }) => token > 0 && this.#waitsFor.has(holder));
+    for (const request of waiting) this.#waitFor(request, this.#rivalsOf(request, heldByWaiters));
     for (const request of waiting) {
       const behind = this.#behind(request.holder);
-      for (const other of rivalsOf(request)) {
-        const isEarlier = other.token === 0 && other.turn < request.turn;
-        // Don't queue behind a request that waits for us: that would be a deadlock.
-        if (isEarlier && !behind.has(other.holder)) this.#add(request, other);
-      }
+      // Don't queue behind a request that waits for us: that would be a deadlock.
+      const ahead = this.#rivalsOf(request, waiting).filter(
+        (other) => other.turn < request.turn && !behind.has(other.holder),
+      );
+      this.#ahead.set(request.turn, ahead);
+      this.#waitFor(request, ahead);
     }
   }
 
-  /** Whether these are its requests, apart from renewals. */
-  isOf(requests: readonly AreaRequest[]): boolean {
-    const own = this.#requests;
-    return (
-      requests.length === own.length &&
-      requests.every(({ turn, token }, at) => turn === own[at]!.turn && token === own[at]!.token)
-    );
+  isBlocked({ turn }: AreaRequest): boolean {
+    if (this.#ahead.get(turn)?.[0] !== undefined) return true;
+    for (const rival of this.#conflicts.get(turn) ?? []) if (this.#byTurn.get(rival)!.token > 0) return true;
+    return false;
   }
 
-  blockersOf({ turn }: Place): readonly Place[] {
-    return this.#blockers.get(turn) ?? [];
+  /** The held requests that block it, then the earlier ones that it queues behind. Their times may be out of date. */
+  blockersOf(request: AreaRequest): readonly AreaRequest[] {
+    const ahead = this.#ahead.get(request.turn);
+    if (ahead === undefined) return [];
+    return [...this.#rivalsOf(request, this.#requests).filter(({ token }) => token > 0), ...ahead];
   }
 
   /** A cycle in the wait-for graph, from this request's holder back to it. Only held areas can cause one. */
@@ -95,12 +86,40 @@ export class AreaLine {
     return undefined;
   }
 
-  #add(request: AreaRequest, blocker: AreaRequest): void {
-    this.#blockers.get(request.turn)!.push(blocker);
-    this.#waitsFor.set(
-      request.holder,
-      (this.#waitsFor.get(request.holder) ?? new Set<string>()).add(blocker.holder),
+  /** Whether these are its requests, apart from renewals. */
+  #isOf(requests: readonly AreaRequest[]): boolean {
+    const own = this.#requests;
+    return (
+      requests.length === own.length &&
+      requests.every(({ turn, token }, at) => turn === own[at]!.turn && token === own[at]!.token)
     );
+  }
+
+  /** A request's areas never change, so we compare each pair once. */
+  #findConflicts(requests: readonly AreaRequest[], waiting: readonly AreaRequest[]): void {
+    const byTurn = new Map<number, AreaRequest>();
+    for (const request of requests) byTurn.set(request.turn, request);
+    const added = requests.filter(({ turn }) => !this.#byTurn.has(turn));
+    const ended = this.#requests.filter(({ turn }) => !byTurn.has(turn));
+    const conflicts = new Map<number, Set<number>>();
+    for (const request of waiting) {
+      const known = this.#conflicts.get(request.turn);
+      const rivals = known ?? new Set();
+      for (const { turn } of known ? ended : []) rivals.delete(turn);
+      for (const other of known ? added : requests) if (conflict(request, other)) rivals.add(other.turn);
+      conflicts.set(request.turn, rivals);
+    }
+    [this.#requests, this.#byTurn, this.#conflicts] = [requests, byTurn, conflicts];
+  }
+
+  #rivalsOf({ turn }: AreaRequest, among: readonly AreaRequest[]): AreaRequest[] {
+    const rivals = this.#conflicts.get(turn)!;
+    return among.filter((other) => rivals.has(other.turn));
+  }
+
+  #waitFor(request: AreaRequest, blockers: readonly AreaRequest[]): void {
+    const holders = this.#waitsFor.get(request.holder)!;
+    for (const { holder } of blockers) holders.add(holder);
   }
 
   /** The holder, and all that wait for it, directly or through others. */

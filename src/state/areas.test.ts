@@ -244,8 +244,8 @@ it("compares only a new request with those that wait", () => {
   areas.take("cyd", "docs");
   areas.leave("cyd", "docs");
   const compared = compare.mock.calls.filter(([outer]) => /^(src|docs)/.test(outer));
-  // Both ways: the new one with all 80, and twice each of the 40 waiters with the new one.
-  expect(compared).toHaveLength(2 * (80 + 2 * 40));
+  // Both ways: the new one with all 80, and each of the 40 waiters with the new one.
+  expect(compared).toHaveLength(2 * (80 + 40));
 });
 
 describe("random clients", () => {

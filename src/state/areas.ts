@@ -93,8 +93,7 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
     own = asked;
     requests = [...requests, own];
   }
-  // A new request may be turned down, so its line must not replace the cached one.
-  const line = own === asked ? new AreaLine(requests, lines.get(table)) : lineOf(table, requests);
+  const line = lineOf(table, requests);
   const blockers = line.blockersOf(own);
   if (blockers.length === 0) {
     const held = own.token > 0 ? own : grant(table, { ...own, until: context.now + ttlMs }, context);
@@ -171,7 +170,7 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
   });
   for (;;) {
     const line = lineOf(table, requests);
-    const next = requests.find((request) => request.token === 0 && line.blockersOf(request).length === 0);
+    const next = requests.find((request) => request.token === 0 && !line.isBlocked(request));
     if (next === undefined) return requests;
     if (next.away === true) {
       table.delete(requestKey(next));
@@ -186,11 +185,12 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
 
 const lines = new WeakMap<Table, AreaLine>();
 
-/** Cached, because most commands only renew a request. */
+/** The result holds until the next call. */
 function lineOf(table: Table, requests: readonly AreaRequest[]): AreaLine {
-  const before = lines.get(table);
-  if (before?.isOf(requests) !== true) lines.set(table, new AreaLine(requests, before));
-  return lines.get(table)!;
+  const line = lines.get(table) ?? new AreaLine();
+  lines.set(table, line);
+  line.update(requests);
+  return line;
 }
 
 function grant(table: Table, request: AreaRequest, context: TableContext): AreaRequest {

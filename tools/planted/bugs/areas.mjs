@@ -41,8 +41,8 @@ export const areaBugs = [
   {
     ...inLine,
     bug: "a request that waits for areas overlooks later ones",
-    text: "(known ? added : requests)",
-    becomes: "(known ? added.slice(0, 0) : requests)",
+    text: "known ? added : requests",
+    becomes: "known ? added.slice(0, 0) : requests",
     title: "get the same answers from an agent that has just restarted, and so has no earlier line",
   },
 ];
