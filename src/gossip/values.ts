@@ -21,7 +21,7 @@ import {
 import { isNestedWithin } from "../core/json.ts";
 import { HybridClock, isOfClock, stampAt } from "./hybrid-clock.ts";
 import { guarded, lastKind, maximumKind, partsOf, type Kind, type LastWrite } from "./kinds.ts";
-import type { DeltaResult, Delta, Ledger, Version } from "./ledger.ts";
+import type { DeltaResult, Delta, Entry, Ledger, Version } from "./ledger.ts";
 import { Ledgers } from "./ledgers.ts";
 
 /** `full`: this agent's ledger has reached its limit. `badKey`: the key is too long, or is not well-formed text. */
@@ -50,6 +50,8 @@ export interface ValuesOptions {
 const settledMs = 60 * 60 * 1000;
 /** For this share of `forgetMs`, usually an hour, we expect a member that is gone to return. */
 const mayReturnShare = 1 / 24;
+/** One `tidy` reads about this much to copy from members that are gone. That takes some 30 ms. */
+const copyingBytesMax = 128 * 1024;
 /** Followed by the generation of the writer's earlier ledger. The entry says up to which sequence that one was copied. */
 const copiedLifePrefix = "life:";
 /**
@@ -75,6 +77,8 @@ interface MergedState {
   sources: readonly Ledger[];
   /** For the kind `last`: a source whose entry is `state`. */
   winner: Ledger | undefined;
+  /** A source was removed. We join the others at the next read, because many writers may be forgotten at once. */
+  isStale: boolean;
 }
 
 export class Values {
@@ -85,6 +89,8 @@ export class Values {
   readonly #joined = new Map<string, MergedState>();
   /** By key: when our own entry, or the record of its withdrawal, stopped being needed. */
   readonly #redundantSince = new Map<string, Micros>();
+  /** By entry of a member that is gone: the room that our ledger had when a copy failed. Infinity: ours covers it. */
+  #triedWithRoom = new WeakMap<Entry, number>();
   /** By writer: when we last reported its clock. */
   readonly #clockReports = new Map<AgentId, Micros>();
   /** Keys whose last write ends (G13), and whether it had ended when we last looked. Undefined: report it either way. */
@@ -105,6 +111,7 @@ export class Values {
   /** Adds or replaces a kind, also for keys that are already there. */
   learn(kind: Kind): void {
     this.#kinds.set(kind.name, guarded(kind));
+    this.#triedWithRoom = new WeakMap();
     for (const [key, joined] of this.#joined)
       if (this.kindOf(key)?.name === kind.name) this.#joinSources(key, joined);
   }
@@ -125,12 +132,14 @@ export class Values {
 
   /** The joined state; the kind's zero if there is none. */
   read<State>(kind: Kind<State>, key: string): State {
-    return (this.#joined.get(key)?.state ?? kind.lattice.zero) as State;
+    return (this.stateOf(key) ?? kind.lattice.zero) as State;
   }
 
   /** The joined state, of the kind that the key names. Unlike {@link read}, undefined if there is none. */
   stateOf(key: string): unknown {
-    return this.#joined.get(key)?.state;
+    const joined = this.#joined.get(key);
+    if (joined?.isStale === true) this.#joinSources(key, joined);
+    return joined?.state;
   }
 
   /** Whether the value has ended, by the clock or with its writer (G13). */
@@ -284,6 +293,8 @@ export class Values {
     if (content === undefined) this.#redundantSince.set(key, now);
     else this.#redundantSince.delete(key);
     this.#update(key, own, undefined);
+    if (content === undefined)
+      for (const source of this.#sourcesOf(key)) this.#triedWithRoom.delete(source.get(key)!);
     this.#options.tell(own, sequence - 1);
     return sequence;
   }
@@ -296,7 +307,7 @@ export class Values {
       this.#removeSource(key, ledger);
       return;
     }
-    const joined = this.#joined.get(key) ?? { state: undefined, sources: [], winner: undefined };
+    const joined = this.#joined.get(key) ?? { state: undefined, sources: [], winner: undefined, isStale: false };
     if (!joined.sources.includes(ledger)) joined.sources = [...joined.sources, ledger];
     this.#joined.set(key, joined);
     const kind = this.kindOf(key);
@@ -338,13 +349,14 @@ export class Values {
     const joined = this.#joined.get(key);
     if (joined === undefined) return;
     joined.sources = joined.sources.filter((source) => source !== ledger);
-    if (joined.sources.length > 0) this.#joinSources(key, joined);
+    if (joined.sources.length > 0) joined.isStale = true;
     else this.#joined.delete(key);
     if (this.kindOf(key) === (lastKind as Kind)) this.#watchEnd(key);
   }
 
   #joinSources(key: string, joined: MergedState): void {
     joined.state = undefined;
+    joined.isStale = false;
     for (const source of joined.sources)
       this.#joinOne(joined, this.kindOf(key), source, source.get(key)?.content);
   }
@@ -463,17 +475,27 @@ export class Values {
    * them by name copies its entry in time: otherwise a sum would shrink, or a deleted value would come back.
    *
    * A member may only have stalled, and copies stay. So at first they fill at most half of our ledger, and leave room for our own writes.
+   * Each copy reads our whole entry, which grows with the writers. So we try each once, and spread them over time while there is time.
    */
   #copyFromGone(own: Ledger, now: Micros, goneMsOf: (writer: AgentId) => number): void {
-    const bytesMaxFor = ({ writer }: Ledger): number =>
-      limits.ledgerBytesMax / (goneMsOf(writer) < this.#options.forgetMs * mayReturnShare ? 2 : 1);
-    const isThere = ({ writer }: Ledger): boolean => this.#options.presenceOf(writer) === "there";
+    const { forgetMs, presenceOf } = this.#options;
+    const isThere = ({ writer }: Ledger): boolean => presenceOf(writer) === "there";
+    let readBytes = 0;
+    const copy = (key: string, source: Ledger): void => {
+      const entry = source.get(key)!;
+      const goneMs = goneMsOf(source.writer);
+      const bytesMax = limits.ledgerBytesMax / (goneMs < forgetMs * mayReturnShare ? 2 : 1);
+      const room = bytesMax - own.byteLength;
+      if (room <= (this.#triedWithRoom.get(entry) ?? -Infinity)) return;
+      if (readBytes >= copyingBytesMax && goneMs < forgetMs / 2) return;
+      readBytes += own.get(key)!.content!.length + entry.content!.length;
+      this.#triedWithRoom.set(entry, this.#copyEntry(own, key, source, bytesMax, now) ? Infinity : room);
+    };
     for (const { key, content } of own.entries()) {
       const sources = this.#sourcesOf(key);
       if (content === undefined || sources.length < 2) continue;
       if (sources.some((source) => source.writer < own.writer && isThere(source))) continue;
-      for (const source of sources)
-        if (!isThere(source)) this.#copyEntry(own, key, source, bytesMaxFor(source), now);
+      for (const source of sources) if (source !== own && !isThere(source)) copy(key, source);
     }
   }
 
