@@ -251,6 +251,20 @@ test("an oversized body gets 413, even if the client sends all of it before it r
   expect(await agent.ask("PUT", "/v1/map/a", value)).toMatchObject({ status: 413, code: "TOO_LARGE" });
 });
 
+test("a large answer is written in slices, so that a slow reader over TLS shows progress", async () => {
+  const agent = await runningAgent();
+  const receipt = "ü".repeat(400_000);
+  for (const name of ["a", "b", "c"]) {
+    await agent.ask("POST", `/v1/gates/${name}/begin?claim=c`, {});
+    await agent.ask("POST", `/v1/gates/${name}/finish?claim=c`, { receipt });
+  }
+  using write = vi.spyOn(ServerResponse.prototype, "write");
+  expect(await agent.ask("GET", "/v1/gates")).toMatchObject({
+    gates: [{ receipt }, { receipt }, { receipt }],
+  });
+  expect(Math.max(...write.mock.calls.map(([slice]) => Buffer.byteLength(slice as Buffer)))).toBe(65_536);
+});
+
 test("unfinished bodies share a limit, which small ones pass, and which is free once their clients have gone", async () => {
   const agent = await runningAgent();
   const { batchBytesMax: length, httpBodiesBytesMax } = limits;

@@ -5,12 +5,12 @@ import type { ServerResponse } from "node:http";
 import { Timer } from "../platform/timer.ts";
 import { problemOf } from "./problem.ts";
 import type { Event } from "./route.ts";
+import { sliceBytes, slicesOf } from "./send.ts";
 
 /** Heartbeats keep proxies from closing an idle connection, and reveal a client that is gone. */
 const beatMs = 15_000;
 /** A client is disconnected if its socket takes no slice for this long. It can resume after its last event. */
 const unreadMsMax = 30_000;
-const sliceBytes = 65_536;
 const progressMs = 500;
 
 /** Sends ids without data while a stream is quiet. Otherwise it would resume at an index whose history is gone. */
@@ -108,9 +108,9 @@ function writeEvent(
 
 /** With one time limit for a whole large event, a slow client would be cut off in it again and again. */
 async function writeInSlices(response: ServerResponse, bytes: Buffer, signal: AbortSignal): Promise<void> {
-  for (let at = 0; at < bytes.length; at += sliceBytes)
+  for (const slice of slicesOf(bytes))
     // oxlint-disable-next-line no-await-in-loop -- in order
-    if (!response.write(bytes.subarray(at, at + sliceBytes))) await drained(response, signal);
+    if (!response.write(slice)) await drained(response, signal);
 }
 
 async function drained(response: ServerResponse, signal: AbortSignal): Promise<void> {
