@@ -1,6 +1,6 @@
 /** etcd's URLs, timeouts and messages. Calls are mocked here: `test/integration` has a real etcd. */
 import timers from "node:timers/promises";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { spyOnSleep } from "../../test/support/spy-on-sleep.ts";
 import { Finder } from "./finder.ts";
 import { GrpcClient, ProtobufMessage } from "./grpc.ts";
@@ -27,25 +27,48 @@ test.each(["127.0.0.1:1", "[::1]:1"])(
   },
 );
 
+/** The mocked calls, of which logins wait until the test answers them. */
+function withSlowLogins(): { readonly member: string; readonly answer: () => void }[] {
+  const logins: { member: string; answer: () => void }[] = [];
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  vi.spyOn(GrpcClient.prototype, "call").mockImplementation(async (member, method) => {
+    if (method.endsWith("Authenticate")) await new Promise<void>((answer) => logins.push({ member, answer }));
+    return new ProtobufMessage(Buffer.alloc(0));
+  });
+  return logins;
+}
+
 test("a login soon leaves a silent member, and waits long only for the last one", async () => {
-  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new ProtobufMessage(Buffer.alloc(0)));
-  call.mockRejectedValueOnce(timedOut);
-  await headAt(`etcd://ann:secret@${members}`);
-  const logins = call.mock.calls.filter(([, method]) => method.endsWith("Authenticate"));
-  expect(logins.map((login) => login[3].timeoutMs)).toEqual([700, 10_000]);
+  const engine = await openEngine(`etcd://ann:secret@${members}`);
+  const logins = withSlowLogins();
+  const head = engine.head();
+  await vi.advanceTimersByTimeAsync(700);
+  expect(logins.map(({ member }) => member)).toEqual(["http://127.0.0.1:1", "http://127.0.0.1:2"]);
+  await vi.advanceTimersByTimeAsync(9000);
+  logins[1]!.answer();
+  expect(await head).toBeUndefined();
 });
 
-test("a call that timed out is followed by a new login, since a restored etcd never answers an old token", async () => {
-  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new ProtobufMessage(Buffer.alloc(0)));
+test("calls and their retries share one login, since each costs etcd a password hash", async () => {
+  const engine = await openEngine("etcd://ann:secret@127.0.0.1:1");
+  const logins = withSlowLogins();
+  const heads = Promise.all([engine.head(), engine.head()]);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(logins).toHaveLength(1);
+  logins[0]!.answer();
+  expect(await heads).toEqual([undefined, undefined]);
+});
+
+test("only a series of timeouts leads to a new login, which a restored etcd needs and a slow one can't bear", async () => {
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockImplementation(async (_member, method) => {
+    if (method.endsWith("Range")) throw timedOut;
+    return new ProtobufMessage(Buffer.alloc(0));
+  });
   const engine = await openEngine(`etcd://ann:secret@${members}`);
-  await engine.head();
-  call.mockClear().mockRejectedValueOnce(timedOut);
-  await engine.head();
-  expect(call.mock.calls.map(([, method]) => method.split("/").at(-1))).toEqual([
-    "Range",
-    "Authenticate",
-    "Range",
-  ]);
+  for (let read = 0; read < 3; read++) await expect(engine.head()).rejects.toThrow("no answer in time");
+  const methods = call.mock.calls.map(([, method]) => method.split("/").at(-1));
+  expect(methods.slice(0, 6).join(" ")).toBe("Authenticate Range Range Range Range Authenticate");
 });
 
 test("the only member gets a second, longer try, since a new connection may be slow", async () => {

@@ -15,6 +15,11 @@ const quotaDefault = 2 ** 31;
 const quotaShare = 0.8;
 /** A member without a leader holds a request for 7 s. We time out sooner and try the next one, with a growing timeout. */
 const answerMs = { least: 700, most: 10_000 };
+/**
+ * etcd holds a call until its log has reached the token's index. After a restore, that may be never. So we log in again once timeouts
+ * have grown to this. Not sooner, because the logins of a hundred clients take a slow etcd several seconds more.
+ */
+const tokenDoubtMs = 3000;
 const endedToken = /auth token|revision of auth|revision in header/;
 const tlsOptions = { cacert: "ca", cert: "cert", key: "key" } as const;
 /** A part's value begins with `at` (6 bytes) and `length` (4). */
@@ -49,6 +54,8 @@ export class Etcd implements Engine {
   readonly #client: GrpcClient;
   /** Why each member has failed since the last answer. */
   readonly #faults = new Map<string, string>();
+  /** The pending login at each member. */
+  readonly #logins = new Map<string, Promise<void>>();
   /** Where a range has last met the folder's end. Few keys follow, so an open range from there is cheap. */
   #lastFile = Infinity;
   #turn = 0;
@@ -234,10 +241,7 @@ export class Etcd implements Engine {
   ): Promise<ProtobufMessage> {
     const [turn, hadToken] = [this.#turn, this.#token !== undefined];
     try {
-      if (this.#login !== undefined)
-        this.#token ??= (await this.#post("Auth/Authenticate", this.#login, loginMs))
-          .bytes(answers.token)
-          .toString();
+      if (this.#login !== undefined && !hadToken) await this.#logIn(this.#login, loginMs);
       const answer = await this.#post(path, body, timeoutMs);
       this.#answerMs = Math.max(answerMs.least, this.#answerMs * 0.95);
       this.#faults.clear();
@@ -250,8 +254,7 @@ export class Etcd implements Engine {
       const isLate = (error as Error).name === "AbortError";
       if (isLate) {
         this.#answerMs = Math.min(answerMs.most, 1.5 * this.#answerMs);
-        // etcd holds a call until its log has reached the token's index. After a restore, that may be never.
-        this.#token = undefined;
+        if (this.#answerMs > tokenDoubtMs) this.#token = undefined;
       }
       const why = isLate
         ? "no answer in time, so it hangs or has no leader"
@@ -270,11 +273,30 @@ export class Etcd implements Engine {
     }
   }
 
+  /** Calls share a login, and it goes on when they time out. etcd would hash the password of a cancelled one too, for about 75 ms. */
+  async #logIn(body: Message, waitMs: number): Promise<void> {
+    const member = this.#member;
+    const done = this.#logins.getOrInsertComputed(member, async () => {
+      try {
+        const answer = await this.#post("Auth/Authenticate", body, answerMs.most);
+        this.#token = answer.bytes(answers.token).toString();
+      } finally {
+        this.#logins.delete(member);
+      }
+    });
+    const late = Promise.withResolvers<never>();
+    const timer = setTimeout(() => late.reject(new DOMException("", "AbortError")), waitMs);
+    await Promise.race([done, late.promise]).finally(() => clearTimeout(timer));
+  }
+
+  get #member(): string {
+    return this.#members[this.#turn % this.#members.length]!;
+  }
+
   async #post(path: string, body: Message, timeoutMs: number): Promise<ProtobufMessage> {
-    const member = this.#members[this.#turn % this.#members.length]!;
     const metadata = this.#token === undefined ? {} : { token: this.#token };
     return this.#client
-      .call(member, `/etcdserverpb.${path}`, body, { timeoutMs, metadata })
+      .call(this.#member, `/etcdserverpb.${path}`, body, { timeoutMs, metadata })
       .catch((error: unknown) => this.#refused(error));
   }
 
