@@ -179,11 +179,11 @@ export class TableClient<Row extends object = object> {
     return this.ask(query, argument, left());
   }
 
-  /** Streams the news of all topics that begin with `topic`. */
+  /** Streams the news of all topics that begin with `topic`. `select` gets those that arrive together, and may drop some. */
   news<News>(
     topic: string,
     options: WatchOptions,
-    isMeant: (news: News) => boolean = () => true,
+    select: <Item extends News>(page: Item[]) => Item[] = (page) => page,
   ): AsyncIterable<News & { readonly index: number }> {
     const read = (change: MachineChange): News & { readonly index: number } => {
       return { ...decodeNews<News>(change).news, index: change.index };
@@ -191,7 +191,7 @@ export class TableClient<Row extends object = object> {
     const watch = {
       machine: this.machine,
       prefix: topic,
-      read: (changes: readonly MachineChange[]) => changes.map(read).filter(isMeant),
+      read: (changes: readonly MachineChange[]) => select(changes.map(read)),
     };
     return watchMachine(this.client, watch, options);
   }

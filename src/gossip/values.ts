@@ -307,7 +307,12 @@ export class Values {
       this.#removeSource(key, ledger);
       return;
     }
-    const joined = this.#joined.get(key) ?? { state: undefined, sources: [], winner: undefined, isStale: false };
+    const joined = this.#joined.get(key) ?? {
+      state: undefined,
+      sources: [],
+      winner: undefined,
+      isStale: false,
+    };
     if (!joined.sources.includes(ledger)) joined.sources = [...joined.sources, ledger];
     this.#joined.set(key, joined);
     const kind = this.kindOf(key);

@@ -130,7 +130,7 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
     },
     watch: (area, options) => {
       const isMeant = overlapping(area);
-      return table.news("", checkFrom("watch", options), isMeant);
+      return table.news<AreaHolder>("", checkFrom("watch", options), (page) => page.filter(isMeant));
     },
   };
   tables.set(face, table);

@@ -218,11 +218,16 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
   return queue;
 }
 
-/** Page by page: a session has no room for a `look` at every queue at once. */
+/** A `look` may take 2 ms, and the commands of other clients wait behind those that we have sent. */
+const looksAtOnce = 32;
+
 async function allNoticed(table: Table, read: CheckedRead): Promise<readonly QueueState[]> {
   const all: QueueState[] = [];
   for await (const page of table.pages(read))
-    all.push(...(await Promise.all(page.map(async (queue) => noticed(table, queue, read)))));
+    for (let at = 0; at < page.length; at += looksAtOnce) {
+      const some = page.slice(at, at + looksAtOnce);
+      all.push(...(await Promise.all(some.map(async (queue) => noticed(table, queue, read)))));
+    }
   return all;
 }
 

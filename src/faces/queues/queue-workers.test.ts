@@ -304,6 +304,22 @@ it("a dead worker stops counting as waiting, though nobody else uses the queues"
   }
 });
 
+it("a listing of many queues with due tasks sends few commands at once", async () => {
+  const { small, join, during } = world();
+  const { queues } = join("reader");
+  const names = Array.from({ length: 100 }, (_, at) => `queue${at}`);
+  await during(100, Promise.all(names.map(async (name) => queues.enqueue(name, "", { delayMs: 1000 }))));
+  await small.pass(1000);
+  using look = vi.spyOn(TableClient.prototype, "commandToRead");
+  const atOnce: number[] = [];
+  look.mockImplementation(async function (this: TableClient, name, argument, wait) {
+    atOnce.push(look.mock.settledResults.filter(({ type }) => type === "incomplete").length);
+    return this.command(name, argument, { ...wait, requestId: "" });
+  });
+  expect(await during(1000, queues.list())).toMatchObject(names.map(() => ({ delayed: 0 })));
+  expect(Math.max(...atOnce)).toBe(32);
+});
+
 it("reads that don't tell of waiting workers add nothing to the log", async () => {
   const { small, join, during } = world();
   const { queues } = join("reader");

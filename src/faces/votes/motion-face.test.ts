@@ -148,6 +148,17 @@ describe("a motion", () => {
     expect(missing).toEqual([["ann", "bob"], ["bob"]]);
   });
 
+  it("is read once for all ballots that a stream is behind", async () => {
+    const { join, during } = world();
+    const ann = join("ann");
+    for (const name of ["merge:17", "merge:18"]) await during(100, ann.motions.open(name, motion));
+    await during(100, ann.motions.cast("merge:17", { choice: "later" }));
+    const states = ann.motions.watch({ from: 1 })[Symbol.asyncIterator]();
+    for (const name of ["merge:18", "merge:17"])
+      expect((await during(100, states.next())).value).toMatchObject({ name });
+    await during(100, states.return!());
+  });
+
   it("is streamed from the call of `watch`, until the reader leaves a pending `next`", async () => {
     const { small, join, during } = world();
     const ann = join("ann");

@@ -111,7 +111,7 @@ export interface MotionFace {
   get(name: string, call?: ReadCall): Promise<MotionState | undefined>;
   /** All motions, sorted by name. `mine`: open ones that wait for this client's ballot. */
   list(call?: ReadCall & { readonly mine?: boolean | undefined }): Promise<readonly MotionState[]>;
-  /** Streams motions as they open, get ballots and close. A close at the deadline is not reported: use `outcome`. */
+  /** Streams motions as they open, get ballots and close. Quick changes may come as one. A close at the deadline is not reported: use `outcome`. */
   watch(options?: WatchOptions): AsyncIterable<MotionState & { readonly index: number }>;
 }
 
@@ -197,7 +197,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
     },
     watch: (options) => {
       const from = checkFrom("watch", options);
-      const news = table.news<{ readonly name: string }>("", from);
+      const news = table.news<{ readonly name: string }>("", from, lastOfEach);
       async function* motions(orLeft: OrLeft): ReturnType<MotionFace["watch"]> {
         const signal = orLeft(from.signal);
         for await (const { name, index } of leftOn(signal, news)) {
@@ -209,6 +209,12 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
       return { [Symbol.asyncIterator]: () => abortable(motions) };
     },
   };
+}
+
+/** Each item costs a read of the whole motion, and all would show the same state. */
+function lastOfEach<News extends { readonly name: string }>(page: News[]): News[] {
+  const last = new Map(page.map((news) => [news.name, news]));
+  return page.filter((news) => last.get(news.name) === news);
 }
 
 /** The open motions, sorted by name. */
