@@ -20,8 +20,9 @@ export function readBody(request: IncomingMessage, mayBeAbsent: boolean): Buffer
     const hint = "Send Content-Type: application/json. With curl, --json does that.";
     throw new HttpError("BAD_TYPE", "The content type is not JSON.", hint);
   }
+  // Without a length, `read` returns only the first piece.
   if (request.complete && request.readableLength <= limits.batchBytesMax)
-    return (request.read() as Buffer | null) ?? Buffer.alloc(0);
+    return (request.read(request.readableLength) as Buffer | null) ?? Buffer.alloc(0);
   return readPieces(request);
 }
 

@@ -1,12 +1,13 @@
 /** Goal: no client keeps others out, and an agent that closes waits for none. Method: a running agent, and bare sockets that do what libraries don't. */
 import { once } from "node:events";
-import { Server, ServerResponse } from "node:http";
+import { IncomingMessage, Server, ServerResponse } from "node:http";
 import { connect, Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { limits } from "../core/limits.ts";
 import { until } from "../../test/support/runtime.ts";
+import { readBody } from "./body.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 const health = "GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n";
@@ -245,6 +246,26 @@ test("a request whose headers never end gets 408", async () => {
   await client.reads("408 Request Timeout");
 });
 
+test("a body that has arrived in pieces is read whole", async () => {
+  const headers = { "content-type": "application/json" };
+  const request = Object.assign(new IncomingMessage(new Socket()), { headers, complete: true });
+  for (const piece of ["12", "34", null]) request.push(piece);
+  expect(String(await readBody(request, false))).toBe("1234");
+});
+
+test.each([1000, 16_000, 66_000, 100_000, 131_000, 200_000, 900_000])(
+  "a value of %i characters is stored whole",
+  async (length) => {
+    const agent = await runningAgent();
+    const value = "x".repeat(length);
+    // The first request of a connection may wait until the server is loaded.
+    for (const key of ["a", "b"]) {
+      expect(await agent.ask("PUT", `/v1/map/${key}`, value)).toMatchObject({ status: 200 });
+      expect(await agent.ask("GET", `/v1/map/${key}`)).toMatchObject({ value });
+    }
+  },
+);
+
 test("an oversized body gets 413, even if the client sends all of it before it reads", async () => {
   const agent = await runningAgent();
   const value = "x".repeat(20 * limits.batchBytesMax);
@@ -263,6 +284,10 @@ test("a large answer is written in slices, so that a slow reader over TLS shows 
     gates: [{ receipt }, { receipt }, { receipt }],
   });
   expect(Math.max(...write.mock.calls.map(([slice]) => Buffer.byteLength(slice as Buffer)))).toBe(65_536);
+
+  using setTimeout = vi.spyOn(Socket.prototype, "setTimeout");
+  await new Client(agent, health.replace("/healthz", "/v1/gates") + stream).reads("text/event-stream");
+  expect(setTimeout, "its timeout does not end a stream behind it").toHaveBeenLastCalledWith(0);
 });
 
 test("unfinished bodies share a limit, which small ones pass, and which is free once their clients have gone", async () => {

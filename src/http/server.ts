@@ -29,6 +29,16 @@ const refusedMax = 24;
 /** A thousand requests in one turn can take longer than an election timeout. We count them, because most of their work follows in microtasks. */
 const batchMax = 64;
 
+const options = {
+  maxHeaderSize: 16_384,
+  headersTimeout: limits.handshakeMsMax,
+  requestTimeout: 60_000,
+  keepAliveTimeout: 60_000,
+  connectionsCheckingInterval: 1000,
+  // Node would reject a request without Host, and give no reason.
+  requireHostHeader: false,
+};
+
 interface HttpConnection {
   readonly visitor: Visitor;
   /** Oldest first, as they are answered. */
@@ -45,15 +55,6 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   const shared = { agent, callers: new Callers(agent), waiters: new Set<ServerResponse>() };
   const connections = new Map<Socket, HttpConnection>();
   const inBatch = batching(agent);
-  const options = {
-    maxHeaderSize: 16_384,
-    headersTimeout: limits.handshakeMsMax,
-    requestTimeout: 60_000,
-    keepAliveTimeout: 60_000,
-    connectionsCheckingInterval: 1000,
-    // Node would reject a request without Host, and give no reason.
-    requireHostHeader: false,
-  };
   const serve = (request: IncomingMessage, response: ServerResponse, connection: HttpConnection): void => {
     const go = (client: ClientId | Error): void => {
       if (typeof client !== "string") return refuse(response, client);
@@ -80,6 +81,8 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     // Pipelined requests take effect in their order (RFC 9112, section 9.3.2).
     before.once("close", () => {
       if (!request.socket.writable) return;
+      // A large answer before it has set a timeout, which would end a long poll.
+      request.socket.setTimeout(0);
       if (isTooMany) refuse(response, tooManyRequests());
       else serve(request, response, connection);
     });
