@@ -468,6 +468,32 @@ describe("G8: when a member has gone for good", () => {
     expect(join).toHaveBeenCalledOnce();
   });
 
+  test("last writes are all copied at once, before we withdraw those that they replaced", () => {
+    const agents = three();
+    for (const name of ["a", "c"] as const)
+      for (let key = 0; key < 200; key++) agents.change(name, `last/${key}`, set(name.repeat(1000)));
+    agents.send("c", "a");
+    agents.gone.set("c", "gone");
+    agents.of("a").tidy(agents.now, () => 0);
+    expect(agents.of("a").ownPart(lastKind, keyFor("last/199")).value).toBe("c".repeat(1000));
+  });
+
+  test("a copy that did not fit is tried again after another one has removed a part of it", () => {
+    const agents = three();
+    const large = "x".repeat(5000);
+    agents.change("a", "dots/s", insert("a's"));
+    agents.change("b", "dots/s", insert(large));
+    agents.send("b", "c");
+    agents.change("c", "dots/s", remove(large));
+    agents.change("b", "dots/s", insert("b's"));
+    for (const name of ["b", "c"] as const) agents.send(name, "a");
+    agents.change("a", "last/filler", set("x".repeat(limits.ledgerBytesMax - 3000)));
+    agents.gone.set("b", "gone").set("c", "gone");
+    agents.pass(hourMs, ["a"]);
+    for (const name of ["b", "c"]) agents.of("a").forget(agentId(name));
+    expect(agents.read("a", "dots/s")).toEqual(["a's", "b's"]);
+  });
+
   test("its entry is copied again after we have withdrawn the copy", () => {
     const agents = three();
     agents.change("a", "last/k", set("a's"));

@@ -492,7 +492,9 @@ export class Values {
       const bytesMax = limits.ledgerBytesMax / (goneMs < forgetMs * mayReturnShare ? 2 : 1);
       const room = bytesMax - own.byteLength;
       if (room <= (this.#triedWithRoom.get(entry) ?? -Infinity)) return;
-      if (readBytes >= copyingBytesMax && goneMs < forgetMs / 2) return;
+      // A last write can't wait: we withdraw our replaced one, and are then no writer of the key.
+      const mayWait = goneMs < forgetMs / 2 && this.kindOf(key) !== (lastKind as Kind);
+      if (mayWait && readBytes >= copyingBytesMax) return;
       readBytes += own.get(key)!.content!.length + entry.content!.length;
       this.#triedWithRoom.set(entry, this.#copyEntry(own, key, source, bytesMax, now) ? Infinity : room);
     };
@@ -501,6 +503,10 @@ export class Values {
       if (content === undefined || sources.length < 2) continue;
       if (sources.some((source) => source.writer < own.writer && isThere(source))) continue;
       for (const source of sources) if (source !== own && !isThere(source)) copy(key, source);
+      if (own.get(key)!.content === content) continue;
+      // A copy may have brought a removal, so that one that failed now fits.
+      for (const entry of sources.map((source) => source.get(key)!))
+        if (this.#triedWithRoom.get(entry) !== Infinity) this.#triedWithRoom.delete(entry);
     }
   }
 
