@@ -27,12 +27,15 @@ test.each(["127.0.0.1:1", "[::1]:1"])(
   },
 );
 
-/** The mocked calls, of which logins wait until the test answers them. */
-function withSlowLogins(): { readonly member: string; readonly answer: () => void }[] {
+/** Logins wait until the test answers them. */
+function withSlowLogins(
+  server: "greets" | "silent",
+): { readonly member: string; readonly answer: () => void }[] {
   const logins: { member: string; answer: () => void }[] = [];
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  vi.spyOn(GrpcClient.prototype, "call").mockImplementation(async (member, method) => {
+  vi.spyOn(GrpcClient.prototype, "call").mockImplementation(async (member, method, _body, { onGreeted }) => {
+    if (server === "greets") await Promise.resolve().then(onGreeted);
     if (method.endsWith("Authenticate")) await new Promise<void>((answer) => logins.push({ member, answer }));
     return new ProtobufMessage(Buffer.alloc(0));
   });
@@ -41,7 +44,7 @@ function withSlowLogins(): { readonly member: string; readonly answer: () => voi
 
 test("a login soon leaves a silent member, and waits long only for the last one", async () => {
   const engine = await openEngine(`etcd://ann:secret@${members}`);
-  const logins = withSlowLogins();
+  const logins = withSlowLogins("greets");
   const head = engine.head();
   await vi.advanceTimersByTimeAsync(700);
   expect(logins.map(({ member }) => member)).toEqual(["http://127.0.0.1:1", "http://127.0.0.1:2"]);
@@ -52,12 +55,21 @@ test("a login soon leaves a silent member, and waits long only for the last one"
 
 test("calls and their retries share one login, since each costs etcd a password hash", async () => {
   const engine = await openEngine("etcd://ann:secret@127.0.0.1:1");
-  const logins = withSlowLogins();
+  const logins = withSlowLogins("greets");
   const heads = Promise.all([engine.head(), engine.head()]);
   await vi.advanceTimersByTimeAsync(5000);
   expect(logins).toHaveLength(1);
   logins[0]!.answer();
   expect(await heads).toEqual([undefined, undefined]);
+});
+
+test("a retry does not wait for a login on a silent connection", async () => {
+  const engine = await openEngine("etcd://ann:secret@127.0.0.1:1");
+  const logins = withSlowLogins("silent");
+  const head = engine.head();
+  await vi.advanceTimersByTimeAsync(700);
+  logins[1]!.answer();
+  expect(await head).toBeUndefined();
 });
 
 test("only a series of timeouts leads to a new login, which a restored etcd needs and a slow one can't bear", async () => {

@@ -43,6 +43,13 @@ interface KeyRange {
   readonly end?: PartKey | undefined;
 }
 
+interface Login {
+  readonly done: Promise<void>;
+  /** Whether further calls wait for this one. */
+  isShared: boolean;
+  isGreeted: boolean;
+}
+
 export class Etcd implements Engine {
   readonly name: string;
   /** By default etcd takes 1.5 MiB and 128 operations. */
@@ -54,8 +61,8 @@ export class Etcd implements Engine {
   readonly #client: GrpcClient;
   /** Why each member has failed since the last answer. */
   readonly #faults = new Map<string, string>();
-  /** The pending login at each member. */
-  readonly #logins = new Map<string, Promise<void>>();
+  /** The last login at each member. */
+  readonly #logins = new Map<string, Login>();
   /** Where a range has last met the folder's end. Few keys follow, so an open range from there is cheap. */
   #lastFile = Infinity;
   #turn = 0;
@@ -254,7 +261,7 @@ export class Etcd implements Engine {
       const isLate = (error as Error).name === "AbortError";
       if (isLate) {
         this.#answerMs = Math.min(answerMs.most, 1.5 * this.#answerMs);
-        if (this.#answerMs > tokenDoubtMs) this.#token = undefined;
+        if (Math.max(this.#answerMs, timeoutMs) > tokenDoubtMs) this.#token = undefined;
       }
       const why = isLate
         ? "no answer in time, so it hangs or has no leader"
@@ -273,30 +280,43 @@ export class Etcd implements Engine {
     }
   }
 
-  /** Calls share a login, and it goes on when they time out. etcd would hash the password of a cancelled one too, for about 75 ms. */
+  /**
+   * Calls share a login, and it goes on when they time out: etcd would hash the password of a cancelled one too, for about 75 ms.
+   * If its connection is silent, the next call tries a new one.
+   */
   async #logIn(body: Message, waitMs: number): Promise<void> {
     const member = this.#member;
-    const done = this.#logins.getOrInsertComputed(member, async () => {
-      try {
-        const answer = await this.#post("Auth/Authenticate", body, answerMs.most);
-        this.#token = answer.bytes(answers.token).toString();
-      } finally {
-        this.#logins.delete(member);
-      }
-    });
+    if (this.#logins.get(member)?.isShared !== true) this.#logins.set(member, this.#newLogin(body));
+    const pending = this.#logins.get(member)!;
     const late = Promise.withResolvers<never>();
-    const timer = setTimeout(() => late.reject(new DOMException("", "AbortError")), waitMs);
-    await Promise.race([done, late.promise]).finally(() => clearTimeout(timer));
+    const timer = setTimeout(() => {
+      pending.isShared &&= pending.isGreeted;
+      late.reject(new DOMException("", "AbortError"));
+    }, waitMs);
+    await Promise.race([pending.done, late.promise]).finally(() => clearTimeout(timer));
+  }
+
+  #newLogin(body: Message): Login {
+    const done = this.#post("Auth/Authenticate", body, answerMs.most, () => (started.isGreeted = true))
+      .then((answer) => void (this.#token = answer.bytes(answers.token).toString()))
+      .finally(() => (started.isShared = false));
+    const started: Login = { done, isShared: true, isGreeted: false };
+    return started;
   }
 
   get #member(): string {
     return this.#members[this.#turn % this.#members.length]!;
   }
 
-  async #post(path: string, body: Message, timeoutMs: number): Promise<ProtobufMessage> {
+  async #post(
+    path: string,
+    body: Message,
+    timeoutMs: number,
+    onGreeted?: () => void,
+  ): Promise<ProtobufMessage> {
     const metadata = this.#token === undefined ? {} : { token: this.#token };
     return this.#client
-      .call(this.#member, `/etcdserverpb.${path}`, body, { timeoutMs, metadata })
+      .call(this.#member, `/etcdserverpb.${path}`, body, { timeoutMs, metadata, onGreeted })
       .catch((error: unknown) => this.#refused(error));
   }
 

@@ -54,6 +54,13 @@ interface Use {
   isBusy: boolean;
 }
 
+interface CallOptions {
+  readonly timeoutMs: number;
+  readonly metadata: Readonly<Record<string, string>>;
+  /** Called if the call opens a connection, once the server has sent its settings. */
+  readonly onGreeted?: (() => void) | undefined;
+}
+
 /** Each call has a connection to itself. So none waits behind a large answer, and a failure ends only that call. */
 export class GrpcClient {
   readonly #tls: () => SecureClientSessionOptions;
@@ -73,13 +80,11 @@ export class GrpcClient {
     origin: string,
     method: string,
     message: Message,
-    {
-      timeoutMs,
-      metadata,
-    }: { readonly timeoutMs: number; readonly metadata: Readonly<Record<string, string>> },
+    { timeoutMs, metadata, onGreeted }: CallOptions,
   ): Promise<ProtobufMessage> {
     if (this.#isClosed) throw new Error("the client is closed");
     const session = this.#take(origin);
+    if (onGreeted !== undefined && session.connecting) session.once("remoteSettings", onGreeted);
     const headers = {
       ":method": "POST",
       ":path": method,
