@@ -24,6 +24,7 @@ import {
   checkRead,
   checkToken,
   checkWhole,
+  countdown,
   isWhole,
   writeChecker,
   type Call,
@@ -223,11 +224,15 @@ const looksAtOnce = 32;
 
 async function allNoticed(table: Table, read: CheckedRead): Promise<readonly QueueState[]> {
   const all: QueueState[] = [];
-  for await (const page of table.pages(read))
-    for (let at = 0; at < page.length; at += looksAtOnce) {
-      const some = page.slice(at, at + looksAtOnce);
-      all.push(...(await Promise.all(some.map(async (queue) => noticed(table, queue, read)))));
+  for await (const page of table.pages(read)) {
+    const left = countdown(table.client.clock, read);
+    for (const rest = [...page]; rest.length > 0;) {
+      const wait = left();
+      // Over a slow link, there is no time for many rounds.
+      const some = rest.splice(0, wait.timeoutMs >= read.timeoutMs / 2 ? looksAtOnce : rest.length);
+      all.push(...(await Promise.all(some.map(async (queue) => noticed(table, queue, wait)))));
     }
+  }
   return all;
 }
 
