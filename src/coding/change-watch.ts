@@ -1,6 +1,7 @@
 /** Finds the changes in a worktree that no edit tool has made, and who made them, if that is certain. */
 import { processExists } from "../platform/process-exists.ts";
 import { Timer } from "../platform/timer.ts";
+import { inBatches } from "../platform/turns.ts";
 import { editMs } from "./edits.ts";
 import { committedAfter } from "./git.ts";
 import type { FileStamp, Worktree } from "./worktree.ts";
@@ -10,6 +11,10 @@ const clockLagMs = 10;
 const notesMax = 10;
 /** A sleep of the machine adds at most this to a call's age. */
 const sleepMsMax = 30_000;
+/** At the limit of held files, each edit would otherwise run git in each worktree. */
+const sweepPauseMs = 30_000;
+/** Finding a file's area takes several synchronous calls to the disk. */
+const filesAtOnce = 50;
 
 interface ToolCall {
   readonly session: string;
@@ -43,6 +48,7 @@ export class ChangeWatch {
   #seenAtMs = 0;
   #hasGitFailed = false;
   #looksBegun = 0;
+  #nextSweepMs = 0;
   #looking: Promise<unknown> = Promise.resolve();
 
   constructor(tree: Worktree) {
@@ -104,15 +110,24 @@ export class ChangeWatch {
       // A checkout or rebase after a commit rewrites files, but undoes nothing.
       const isAnyClean = touched.some(([, { isClean }]) => isClean);
       const committed = new Set(isAnyClean ? await committedAfter(this.tree.root, beforeMs) : []);
-      const changes = touched
-        .filter(([path, { isClean }]) => !isClean || !committed.has(path))
-        .flatMap(([path, stamp]) => this.#changeOf(path, stamp, before === undefined) ?? []);
+      const changes = await inBatches(
+        touched.filter(([path, { isClean }]) => !isClean || !committed.has(path)),
+        filesAtOnce,
+        (some) => some.flatMap(([path, stamp]) => this.#changeOf(path, stamp, before === undefined) ?? []),
+      );
       end();
       this.#dropCalls(({ untilMs }) => untilMs < Infinity);
       return handle(changes);
     });
     this.#looking = look.catch(() => {});
     return look;
+  }
+
+  /** Whether it is time to ask git again which of all held files are committed. If so, the pause starts anew. */
+  beginSweep(): boolean {
+    if (performance.now() < this.#nextSweepMs) return false;
+    this.#nextSweepMs = performance.now() + sweepPauseMs;
+    return true;
   }
 
   /** Queues a note for `session`, or for all sessions in this worktree. */

@@ -45,8 +45,11 @@ export function inOtherWorktrees(
   name: string,
   areas: readonly string[],
 ): readonly string[] {
-  const isSameElsewhere = (one: string): boolean =>
-    areas.some((own) => !overlap(one, own) && overlap(inAnyWorktree(one), inAnyWorktree(own)));
+  const paths = areas.map(inAnyWorktree);
+  const isSameElsewhere = (one: string): boolean => {
+    const path = inAnyWorktree(one);
+    return areas.some((own, at) => overlap(path, paths[at]!) && !overlap(one, own));
+  };
   return holders
     .filter((other) => other.holder !== name && other.token > 0 && other.areas.some(isSameElsewhere))
     .map((other) => `In another worktree, ${holderLine(other, oneLine)}`);

@@ -8,6 +8,7 @@ import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
+import { inBatches } from "../platform/turns.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
 import { type AreaEdit, ChangeWatch } from "./change-watch.ts";
@@ -32,6 +33,8 @@ const filesMax = 100;
 const filesShownMax = 10;
 /** Maximum number of worktrees, and of sessions, that we remember. */
 const rememberedMax = 100;
+/** Each starts git twice, and a start blocks the event loop. */
+const sweepsAtOnce = 2;
 const serverEnded =
   "Quorate's tools were restarted or idle. Any area, lock or task that you took before that has ended, and others may have it now. Call who before you go on.";
 
@@ -234,14 +237,7 @@ class HookSession {
     const taken = files.filter((_, at) => answers[at]!.kind === "held");
     const earlier = editsOf(name, holders).filter(({ areas }) => taken.includes(areas[0]!));
     await this.#evict(earlier);
-    if (surplusEdits(holders, taken.length - earlier.length).length > 0) {
-      // Committed files go first.
-      const trees = Array.from(this.#watches.values(), ({ tree }) => tree).filter(
-        ({ main }) => main === this.#watch.tree.main,
-      );
-      await Promise.all(trees.map(async (tree) => endCleanEdits(this.#face, tree, holders)));
-      await this.#evict(surplusEdits(await this.#holders(), 0));
-    }
+    if (surplusEdits(holders, taken.length - earlier.length).length > 0) await this.#makeRoom(holders);
     for (const [at, answer] of answers.entries()) {
       if (answer.kind !== "busy") continue;
       const file = files[at]!;
@@ -252,6 +248,16 @@ class HookSession {
       for (const { holder } of answer.inTheWay)
         this.#watch.tell(`${name} has changed ${oneLine(file)}, which you have. Read it again.`, holder);
     }
+  }
+
+  /** Releases committed files first, then the surplus. */
+  async #makeRoom(holders: readonly AreaHolder[]): Promise<void> {
+    const { main } = this.#watch.tree;
+    const due = [...this.#watches.values()].filter((watch) => watch.tree.main === main && watch.beginSweep());
+    await inBatches(due, sweepsAtOnce, async (some) =>
+      Promise.all(some.map(async ({ tree }) => endCleanEdits(this.#face, tree, holders))),
+    );
+    await this.#evict(surplusEdits(await this.#holders(), 0));
   }
 
   /** One answer for each file. `crowded`: nobody is in the way, but we don't hold it. */
