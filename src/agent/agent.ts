@@ -340,7 +340,7 @@ export class AgentRuntime {
 
   sharesGroupWith(peer: AgentId): boolean {
     return this.groups.some((name) => {
-      const status = this.hub(name)?.status();
+      const status = this.hub(name)?.status("brief");
       return status !== undefined && takesPart({ ...status, self: peer });
     });
   }

@@ -44,6 +44,7 @@ import {
   type Cancel,
   type CertificateAnswer,
   type GroupStatus,
+  type StatusForm,
   type OrderOutcome,
 } from "../net/gateway.ts";
 import type { HubServices, Reporter } from "./hub-services.ts";
@@ -450,7 +451,7 @@ export class GroupHub implements GroupObserver {
 
   #updateProblem(): void {
     this.#isSuspect = this.#hosted?.status().divergedBefore !== undefined;
-    const status = this.status();
+    const status = this.status("brief");
     this.#problem = status && problemOf(status);
   }
 
@@ -528,10 +529,10 @@ export class GroupHub implements GroupObserver {
     return this.#hosted?.hurrySnapshot?.(done) === true;
   }
 
-  status(): GroupStatus | undefined {
+  status(form?: StatusForm): GroupStatus | undefined {
     return this.#hosted === undefined || this.#closed
       ? undefined
-      : statusOf(this.#hosted, this.#loggedMicros);
+      : statusOf(this.#hosted, this.#loggedMicros, form);
   }
 
   /** Stops hosting the group. Idempotent. */

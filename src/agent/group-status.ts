@@ -1,10 +1,10 @@
 /** Converts the driver's status of a group into the one that clients see. */
 import type { HostedGroup, HostedStatus } from "../driver/hosted.ts";
-import type { GroupStatus, RulesReport } from "../net/gateway.ts";
+import type { GroupStatus, RulesReport, StatusForm } from "../net/gateway.ts";
 import { oneLine } from "../platform/one-line.ts";
 import { startOfText } from "../core/text.ts";
 
-export function statusOf(hosted: HostedGroup, loggedMicros: number): GroupStatus {
+export function statusOf(hosted: HostedGroup, loggedMicros: number, form?: StatusForm): GroupStatus {
   const status = hosted.status();
   const { members, snapshotFailure } = status;
   return {
@@ -29,7 +29,7 @@ export function statusOf(hosted: HostedGroup, loggedMicros: number): GroupStatus
     ...(status.holdsLease && { holdsLease: true as const }),
     ...(status.base === 0 ? {} : { base: { index: status.base, bytes: status.baseBytes } }),
     lagMs: Math.round(status.lagMs),
-    digest: Buffer.from(hosted.digest()).toString("hex"),
+    digest: form === "brief" ? "" : Buffer.from(hosted.digest()).toString("hex"),
     diskFull: status.diskFull,
     // A user's state machine may throw any text, and a status must stay small.
     ...(snapshotFailure !== undefined && { snapshotFailure: oneLine(startOfText(snapshotFailure, 300)) }),

@@ -14,7 +14,7 @@ const checkIntervalMs = 10;
  */
 export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done: () => void): void {
   hub.advanceWatchers();
-  if (hub.status()?.role !== "leader") {
+  if (hub.status("brief")?.role !== "leader") {
     scheduler.soon(done);
     return;
   }
@@ -54,7 +54,7 @@ export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done
 
 /** Another agent leads, or this one has abandoned the transfer and still leads. */
 function isHandedOver(hub: GroupHub): boolean {
-  const status = hub.status();
+  const status = hub.status("brief");
   if (status === undefined) return true;
   if (status.role === "leader") return status.successor === undefined;
   return status.leader !== undefined;

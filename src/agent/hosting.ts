@@ -147,7 +147,7 @@ export class Hosting {
     this.#hubs.set(group.name, hub);
     this.failedGroups.delete(group.name);
     this.#noteKinds(hub);
-    const { contradiction, divergedAt } = hub.status() ?? {};
+    const { contradiction, divergedAt } = hub.status("brief") ?? {};
     if (contradiction !== undefined) reporter.stopped(contradiction);
     if (divergedAt !== undefined) reporter.diverged(divergedAt);
     return hub;
@@ -247,7 +247,7 @@ export class Hosting {
       forward: forward?.bind(undefined, group.name),
       kinds: new Map(Object.entries(group.machines).map(([name, machine]) => [name, stockKindOf(machine)])),
       proofs: this.#proofsOf(group),
-      seal: this.#sealOf(group, () => hub.status()?.members ?? []),
+      seal: this.#sealOf(group, () => hub.status("brief")?.members ?? []),
       accessChanged: () => this.#options.accessChanged?.(hub),
       closed: (failure) => {
         this.#hubs.delete(group.name);
@@ -289,7 +289,7 @@ export class Hosting {
   #resumeRepair(group: CheckedGroup, hub: GroupHub): void {
     const isFounder = group.members.voters.length > 0;
     const repairs = this.#options.memory?.repairs;
-    const status = hub.status();
+    const status = hub.status("brief");
     const part = repairs?.partIn(group.name);
     const isEmpty = status?.members.length === 0;
     // A new leader may have sent the emptied member the log up to its removal.

@@ -14,6 +14,7 @@ import {
   type NowResult,
   type OrderOutcome,
   type ProposeOptions,
+  type StatusForm,
   type StatusResult,
 } from "../net/gateway.ts";
 import { AskingGateway, type Results } from "../net/asking-gateway.ts";
@@ -94,8 +95,8 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     });
   }
 
-  status(): GroupStatus | undefined {
-    return this.#hub.status();
+  status(form?: StatusForm): GroupStatus | undefined {
+    return this.#hub.status(form);
   }
 
   isMember(): boolean | undefined {
@@ -105,7 +106,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
   refreshStatus(done: (result: StatusResult) => void): Cancel {
     return this.#call(done, (settle) => {
       this.#scheduler.soon(() => {
-        const status = this.status();
+        const status = this.status("brief");
         settle(status === undefined ? { kind: "lost" } : { kind: "status", status });
       });
       return undefined;
@@ -145,7 +146,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
       this.closed(problem);
       return;
     }
-    const status = this.status();
+    const status = this.status("brief");
     if (status !== undefined) for (const listener of this.listeners) listener.statusChanged(status);
   }
 

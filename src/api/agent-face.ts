@@ -50,7 +50,7 @@ class AgentHost extends GroupHost implements RunningAgent {
   }
 
   protected override openLog(group: GroupName, spec: CheckedSpec, isChosen: boolean): LogAccess {
-    if (isChosen) requireMechanism(group, spec.mechanism, this.#runtime.hub(group)?.status());
+    if (isChosen) requireMechanism(group, spec.mechanism, this.#runtime.hub(group)?.status("brief"));
     this.#bringUp(group, spec);
     const found = this.#runtime.hub(group)?.proofs;
     return {
@@ -69,7 +69,7 @@ class AgentHost extends GroupHost implements RunningAgent {
     const hub = this.#runtime.hub(name);
     if (hub !== undefined) {
       if (members !== undefined && !areSameNames(members, this.#founders.get(name) ?? []))
-        requireMembers(name, members, hub.status()?.members ?? members);
+        requireMembers(name, members, hub.status("brief")?.members ?? members);
       return;
     }
     if (members === undefined && !joining) {

@@ -53,7 +53,7 @@ export class MemberOrder {
     const isMember = this.#gateway.isMember?.();
     this.#wasMember ||= isMember === true;
     // No leader takes orders from a removed agent. But that agent has seen the end of the change committed.
-    const seen = this.#wasMember && isMember === false ? this.#gateway.status() : undefined;
+    const seen = this.#wasMember && isMember === false ? this.#gateway.status("brief") : undefined;
     if (seen !== undefined && isDone(seen, this.#change)) done({ kind: "decided", seen });
     else if (this.#plan === undefined) this.#order(done);
     else this.#check(done);
@@ -62,7 +62,7 @@ export class MemberOrder {
 
   #order(done: (step: MemberOrderStep) => void): void {
     this.#awaitsAnswer = true;
-    this.#orderedInTerm = this.#gateway.status()?.term;
+    this.#orderedInTerm = this.#gateway.status("brief")?.term;
     this.#cancel = this.#gateway.order({ kind: "members", change: this.#change }, (result) => {
       this.#awaitsAnswer = false;
       if (result.kind === "accepted") {

@@ -13,6 +13,7 @@ import {
   type OrderOutcome,
   type ProposeOptions,
   type QueryResult,
+  type StatusForm,
   type StatusResult,
 } from "../net/gateway.ts";
 import type { HubRequest, Questions, ReadAt } from "../net/requests.ts";
@@ -147,8 +148,8 @@ class GatewayView extends AskingGateway {
     return this.#inner.order(order, done);
   }
 
-  status(): GroupStatus | undefined {
-    return this.#inner.status();
+  status(form?: StatusForm): GroupStatus | undefined {
+    return this.#inner.status(form);
   }
 
   refreshStatus(done: (result: StatusResult) => void): Cancel {

@@ -91,7 +91,7 @@ export function unansweredError(
 
 /** Names the cause if the program's own agent is not a member: the usual advice, to wait, would never help. */
 export function withMembership(error: QuorateError, gateway: Gateway): QuorateError {
-  const status = gateway.isMember?.() === false ? gateway.status() : undefined;
+  const status = gateway.isMember?.() === false ? gateway.status("brief") : undefined;
   // After a crash, an agent learns only from a leader that its addition was decided.
   if (status === undefined || takesPart(status)) return error;
   const { code, outcome, requestId } = error;
@@ -112,7 +112,7 @@ export function withMembership(error: QuorateError, gateway: Gateway): QuorateEr
 /** Whether the last refusal, or the last status that is known, names no leader. */
 export function isLeaderless(gateway: Gateway, refusal: Refusal | undefined): boolean {
   if (refusal?.kind === "notLeader" && refusal.leader === undefined) return true;
-  const status = gateway.status();
+  const status = gateway.status("brief");
   return status !== undefined && status.leader === undefined;
 }
 

@@ -163,7 +163,7 @@ export class LogHandle<S> implements Log<S> {
   async #append(bytes: Uint8Array, checked: CheckedCall): Promise<boolean> {
     const { clock, closedBecause, gateway, session } = this.#client;
     const isOpen = closedBecause === undefined;
-    const leads = isOpen && gateway.status()?.role === "leader";
+    const leads = isOpen && gateway.status("brief")?.role === "leader";
     if (isOpen && bytes.length === 0) return leads;
     const rest = countdown(clock, checked);
     const command = { machine: proposalsMachine, write: writeBytes, decode: () => true };
@@ -183,7 +183,7 @@ export class LogHandle<S> implements Log<S> {
     // Programs rely on a prompt `false` while there is no quorum. So we wait for one only if they repeat a call.
     const at = this.#isInDoubt(call) ? "linearizable" : "local";
     // A member that is starting, under repair or stopped has no status, and answers no local read.
-    if (at === "local" && this.#isMember && gateway.status() === undefined) return false;
+    if (at === "local" && this.#isMember && gateway.status("brief") === undefined) return false;
     try {
       return (await learn(questions, call.requestId, call, at)).kind !== "unknown";
     } catch (error) {
@@ -223,7 +223,7 @@ export class LogHandle<S> implements Log<S> {
     const { gateway, questions } = this.#client;
     questions.requireOpen();
     // Callers read `status` next, and the gateway may have it from an earlier handle. The agent answers this first.
-    const cancel = gateway.status() && gateway.refreshStatus(() => {});
+    const cancel = gateway.status("brief") && gateway.refreshStatus(() => {});
     await questions.ask(question, { timeoutMs, signal, at: "linearizable" }).finally(cancel);
   }
 

@@ -126,7 +126,8 @@ function indexIn(learned: Learned): number | undefined {
 async function certificateAt(client: GroupClient, index: number, wait: CheckedWait): Promise<Uint8Array> {
   const { gateway, questions } = client;
   return questions.attempt((attempt: Attempt<Uint8Array>) => {
-    attempt.whenLate = () => lateError(questions.noAnswer(attempt.refusal), index, gateway.status()?.applied);
+    attempt.whenLate = () =>
+      lateError(questions.noAnswer(attempt.refusal), index, gateway.status("brief")?.applied);
     return gateway.ask("certificate", { index }, (result) => settle(attempt, index, result));
   }, wait);
 }

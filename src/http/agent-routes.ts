@@ -49,7 +49,7 @@ export const agentRoutes: readonly Route[] = [
         const hub = agent.hub(name);
         if (hub === undefined) return;
         checkMember(agent, hub);
-        const status = hub.status();
+        const status = hub.status("brief");
         if (!hasLeader(status)) waiting.push(name);
         else if (status!.applied < Math.min(status!.committed, hub.lastBefore))
           throw notDone(

@@ -121,7 +121,7 @@ export class Callers {
   #make(name: string, id: ClientId, proposer: string, key: string): CallerGroup {
     const agent = this.#agent;
     const hub = agent.hub(name);
-    const mechanism = hub?.status()?.mechanism as HostedMechanism | undefined;
+    const mechanism = hub?.status("brief")?.mechanism as HostedMechanism | undefined;
     if (hub === undefined || mechanism === undefined) {
       // A client would take 404 for a missing key.
       if (agent.remembers(name))

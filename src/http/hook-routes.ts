@@ -33,7 +33,7 @@ export const hookRoutes: readonly Route[] = [
     answer: v.looseObject({}),
     run: async ({ agent, path, query, body, groupAs, groupOfAgent }) => {
       // Refuse at once, so that the hook's script goes on to the next agent.
-      const status = groupOfAgent().hub.status();
+      const status = groupOfAgent().hub.status("brief");
       if (status !== undefined && !takesPart(status))
         throw notDone("NOT_READY", `${agent.id} is not a member of its group.`, "Ask another agent.");
       const hooks = hooksOf.getOrInsertComputed(agent, () => new Hooks());

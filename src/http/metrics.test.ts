@@ -12,6 +12,7 @@ import { limits } from "../core/limits.ts";
 import type { GroupOptions } from "../driver/group-options.ts";
 import type { GroupStatus } from "../net/gateway.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
+import { ReplicatedState } from "../state/replicated.ts";
 import { agentRoutes } from "./agent-routes.ts";
 import { Exposition, metrics } from "./exposition.ts";
 import { forEachGroup, hasLeader, metricsOf } from "./metrics.ts";
@@ -233,4 +234,12 @@ test("a PBFT member that complains has no leader, even if it names itself", () =
     return hasLeader({ ...primary, standings } as unknown as GroupStatus);
   };
   expect([having(), having("b"), having("a")]).toEqual([true, true, false]);
+});
+
+test("probes and scrapes take no digest, which may read a whole state", async () => {
+  using digest = vi.spyOn(ReplicatedState.prototype, "digest");
+  for (const path of ["/readyz", "/metrics"]) await (await fetch(agent.url + path)).text();
+  expect(digest).not.toHaveBeenCalled();
+  expect(await agent.ask("GET", "/v1/status")).toHaveProperty("groups.0.digest.length", 32);
+  expect(digest).toHaveBeenCalled();
 });

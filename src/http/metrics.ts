@@ -52,7 +52,7 @@ export async function metricsOf(
   const linked = new Set<string>([agent.id, ...agent.links.flatMap(({ id, up }) => (up ? [id] : []))]);
   await forEachGroup([...agent.groups, ...agent.failedGroups], async (name) => {
     const hub = agent.hub(name);
-    const status = hub?.status();
+    const status = hub?.status("brief");
     // The group has ended here, or this member waits for its repair. No alert would fire without a series.
     if (hub === undefined || status === undefined)
       return to.add("quorate_has_leader", false, { group: name });

@@ -56,7 +56,8 @@ const rowsAtOnce = 500;
 
 export async function rowsIn(group: CallerGroup): Promise<OverviewRows> {
   try {
-    if (group.hub.status()?.leader !== undefined) return await read(group, { timeoutMs: groupAnswerMs });
+    if (group.hub.status("brief")?.leader !== undefined)
+      return await read(group, { timeoutMs: groupAnswerMs });
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
   }

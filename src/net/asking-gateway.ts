@@ -20,6 +20,7 @@ import type {
   OrderOutcome,
   ProposeOptions,
   QueryResult,
+  StatusForm,
   StatusResult,
 } from "./gateway.ts";
 import type { Answers, HubRequest, Questions } from "./requests.ts";
@@ -39,7 +40,7 @@ export abstract class AskingGateway implements Gateway {
   protected readonly listeners: Set<GatewayListener> = new Set();
   abstract readonly group: GroupName;
   abstract propose(commands: readonly Uint8Array[], options?: ProposeOptions): void;
-  abstract status(): GroupStatus | undefined;
+  abstract status(form?: StatusForm): GroupStatus | undefined;
   abstract refreshStatus(done: (result: StatusResult) => void): Cancel;
   abstract now(done: (result: NowResult) => void): Cancel;
   abstract problem(): QuorateError | undefined;

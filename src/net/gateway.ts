@@ -77,6 +77,9 @@ export interface GroupStatus {
   readonly rules?: RulesReport;
 }
 
+/** `brief` may leave the digest empty. For that, a machine of `defineMachine` reads its whole state. */
+export type StatusForm = "brief" | "whole";
+
 export interface RulesReport {
   readonly number: number;
   /** Versions by kind of state, once the log has named them. */
@@ -221,7 +224,7 @@ export interface Gateway {
   /** Asks the leader for something; `notLeader` where it was not found this time. `lost`: it may have been done. */
   order(order: Order, done: (result: OrderOutcome) => void): Cancel;
   /** The newest status known without asking. */
-  status(): GroupStatus | undefined;
+  status(form?: StatusForm): GroupStatus | undefined;
   refreshStatus(done: (result: StatusResult) => void): Cancel;
   /** Whether the agent is among the members that it knows to be decided. Only a local gateway tells. */
   isMember?(): boolean | undefined;

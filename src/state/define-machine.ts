@@ -1,5 +1,5 @@
 /**
- * Custom state machines over plain data: the user writes only the logic. Suited to states of up to a few megabytes,
+ * Custom state machines over plain data: the user writes only the logic. Suited to states of up to about a megabyte,
  * because snapshots and digests take time in proportion to the state. For larger ones, implement `StateMachine`.
  */
 import {

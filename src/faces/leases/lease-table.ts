@@ -116,7 +116,7 @@ export class LeaseTable<Row extends object> extends TableClient<Row> {
 
   /** We remember a yes, because the status of a local agent is expensive. */
   #groupCanShare(): boolean {
-    if (this.#sharing === "untried" && (this.client.gateway.status()?.rules?.number ?? 1) > 1)
+    if (this.#sharing === "untried" && (this.client.gateway.status("brief")?.rules?.number ?? 1) > 1)
       this.#sharing = "on";
     return this.#sharing === "on";
   }
