@@ -11,8 +11,6 @@ const clockLagMs = 10;
 const notesMax = 10;
 /** A sleep of the machine adds at most this to a call's age. */
 const sleepMsMax = 30_000;
-/** At the limit of held files, each edit would otherwise run git in each worktree. */
-const sweepPauseMs = 30_000;
 /** Finding a file's area takes several synchronous calls to the disk. */
 const filesAtOnce = 50;
 
@@ -48,7 +46,6 @@ export class ChangeWatch {
   #seenAtMs = 0;
   #hasGitFailed = false;
   #looksBegun = 0;
-  #nextSweepMs = 0;
   #looking: Promise<unknown> = Promise.resolve();
 
   constructor(tree: Worktree) {
@@ -121,13 +118,6 @@ export class ChangeWatch {
     });
     this.#looking = look.catch(() => {});
     return look;
-  }
-
-  /** Whether it is time to ask git again which of all held files are committed. If so, the pause starts anew. */
-  beginSweep(): boolean {
-    if (performance.now() < this.#nextSweepMs) return false;
-    this.#nextSweepMs = performance.now() + sweepPauseMs;
-    return true;
   }
 
   /** Queues a note for `session`, or for all sessions in this worktree. */

@@ -3,6 +3,7 @@ import { limits } from "../core/limits.ts";
 import { type AreaFace, checkAreas } from "../faces/leases/area-face.ts";
 import { activityIn, holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
+import { inBatches } from "../platform/turns.ts";
 import { anyOverlap, overlap } from "../state/area-names.ts";
 import type { AreaHolder } from "../state/areas.ts";
 import { inAnyWorktree, type Worktree } from "./worktree.ts";
@@ -27,6 +28,34 @@ export async function endCleanEdits(
   const ended = edits.filter((edit) => clean.has(edit.areas[0]!));
   await Promise.all(ended.map(async ({ token }) => areas.evict(token)));
   return ended.length > 0;
+}
+
+const sweepPauseMs = 30_000;
+/** A call that takes more files does not wait for the pause: it would lose them in place of committed ones. */
+const fewFiles = 10;
+/** Each starts git twice, and a start blocks the event loop. */
+const treesAtOnce = 2;
+
+/** `endCleanEdits` for all worktrees of a repository. At the limit of held files, each edit asks for that, so they share a run, and pause. */
+export class Sweep {
+  #running: Promise<unknown> | undefined;
+  #nextMs = 0;
+
+  async run(
+    areas: AreaFace,
+    trees: readonly Worktree[],
+    holders: readonly AreaHolder[],
+    newFiles: number,
+  ): Promise<void> {
+    if (newFiles > fewFiles || performance.now() >= this.#nextMs)
+      this.#running ??= inBatches(trees, treesAtOnce, async (some) =>
+        Promise.all(some.map(async (tree) => endCleanEdits(areas, tree, holders))),
+      ).finally(() => {
+        this.#running = undefined;
+        this.#nextMs = performance.now() + sweepPauseMs;
+      });
+    await this.#running;
+  }
 }
 
 /** The edits to release so that `more` fit: the oldest of the session that has most. */

@@ -8,7 +8,6 @@ import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
-import { inBatches } from "../platform/turns.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
 import { type AreaEdit, ChangeWatch } from "./change-watch.ts";
@@ -20,6 +19,7 @@ import {
   endCleanEdits,
   inOtherWorktrees,
   surplusEdits,
+  Sweep,
 } from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
 import { nameLeases, takeName } from "./session-name.ts";
@@ -33,8 +33,6 @@ const filesMax = 100;
 const filesShownMax = 10;
 /** Maximum number of worktrees, and of sessions, that we remember. */
 const rememberedMax = 100;
-/** Each starts git twice, and a start blocks the event loop. */
-const sweepsAtOnce = 2;
 const serverEnded =
   "Quorate's tools were restarted or idle. Any area, lock or task that you took before that has ended, and others may have it now. Call who before you go on.";
 
@@ -51,6 +49,8 @@ export interface HookCall {
 export class Hooks {
   /** By worktree root. Kept only in memory: after a restart, the first look has nothing to compare with. */
   readonly #watches = new Map<string, ChangeWatch>();
+  /** By main worktree. */
+  readonly #sweeps = new Map<string, Sweep>();
   /** Where each session works, by its id. */
   readonly #trees = new Map<string, Worktree>();
   /** The token of each session's MCP server at its last hook, by id and process. */
@@ -77,7 +77,9 @@ export class Hooks {
     const watch = this.#watchOf(event);
     // The last session with this name may have been killed.
     if (event.source === "startup") watch.leave(name);
-    const session = new HookSession(name, call, watch, this.#watches);
+    const { main } = watch.tree;
+    const sweep = remember(this.#sweeps, main, this.#sweeps.get(main) ?? new Sweep());
+    const session = new HookSession(name, call, watch, this.#watches, sweep);
     const servers = nameLeases(holders, name, "server").map((lease) => lease.token);
     if (this.#hasLostServer(call, servers)) watch.tell(serverEnded, name);
     switch (event.hook_event_name) {
@@ -139,17 +141,25 @@ class HookSession {
   readonly #watch: ChangeWatch;
   /** The watches of all worktrees. */
   readonly #watches: ReadonlyMap<string, ChangeWatch>;
+  readonly #sweep: Sweep;
   readonly #face: AreaFace;
   readonly #callId: string;
   readonly #isShell: boolean;
   readonly #files: readonly string[];
 
-  constructor(name: string, call: HookCall, watch: ChangeWatch, watches: ReadonlyMap<string, ChangeWatch>) {
+  constructor(
+    name: string,
+    call: HookCall,
+    watch: ChangeWatch,
+    watches: ReadonlyMap<string, ChangeWatch>,
+    sweep: Sweep,
+  ) {
     const { event } = call;
     this.#name = name;
     this.#call = call;
     this.#watch = watch;
     this.#watches = watches;
+    this.#sweep = sweep;
     this.#face = call.areasAs(name).face;
     this.#callId = `${name} ${event.tool_use_id}`;
     this.#isShell = shellTools.includes(event.tool_name ?? "");
@@ -237,7 +247,14 @@ class HookSession {
     const taken = files.filter((_, at) => answers[at]!.kind === "held");
     const earlier = editsOf(name, holders).filter(({ areas }) => taken.includes(areas[0]!));
     await this.#evict(earlier);
-    if (surplusEdits(holders, taken.length - earlier.length).length > 0) await this.#makeRoom(holders);
+    if (surplusEdits(holders, taken.length - earlier.length).length > 0) {
+      // Committed files go first.
+      const trees = Array.from(this.#watches.values(), ({ tree }) => tree).filter(
+        ({ main }) => main === this.#watch.tree.main,
+      );
+      await this.#sweep.run(this.#face, trees, holders, taken.length);
+      await this.#evict(surplusEdits(await this.#holders(), 0));
+    }
     for (const [at, answer] of answers.entries()) {
       if (answer.kind !== "busy") continue;
       const file = files[at]!;
@@ -248,16 +265,6 @@ class HookSession {
       for (const { holder } of answer.inTheWay)
         this.#watch.tell(`${name} has changed ${oneLine(file)}, which you have. Read it again.`, holder);
     }
-  }
-
-  /** Releases committed files first, then the surplus. */
-  async #makeRoom(holders: readonly AreaHolder[]): Promise<void> {
-    const { main } = this.#watch.tree;
-    const due = [...this.#watches.values()].filter((watch) => watch.tree.main === main && watch.beginSweep());
-    await inBatches(due, sweepsAtOnce, async (some) =>
-      Promise.all(some.map(async ({ tree }) => endCleanEdits(this.#face, tree, holders))),
-    );
-    await this.#evict(surplusEdits(await this.#holders(), 0));
   }
 
   /** One answer for each file. `crowded`: nobody is in the way, but we don't hold it. */

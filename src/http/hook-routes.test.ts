@@ -1,8 +1,9 @@
 /** Goal: hooks tell a session only what concerns it. Method: the hooks' own class, on an agent in this process. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { temporaryFolder } from "../../test/support/runtime.ts";
-import { edited, editMs } from "../coding/edits.ts";
+import { edited, editMs, Sweep } from "../coding/edits.ts";
 import { Hooks } from "../coding/hooks.ts";
 import { Worktree } from "../coding/worktree.ts";
 import { reserveArea } from "../faces/leases/area-face.ts";
@@ -56,4 +57,21 @@ test("at the limit of held files, an edit ends the oldest, and git is not asked 
   expect(held).toHaveLength(500);
   expect(held.slice(0, 6)).toEqual(["2.ts", "3.ts", "4.ts", "5.ts", "6.ts", "8.ts"]);
   expect(cleanAmong).toHaveBeenCalledOnce();
+});
+
+test("edits wait for a sweep that runs, and many new files start one despite the pause", async () => {
+  const { areasAs } = await hooked();
+  const tree = new Worktree(temporaryFolder());
+  const clean = Promise.withResolvers<ReadonlySet<string>>();
+  using cleanAmong = vi.spyOn(tree, "cleanAmong").mockReturnValue(clean.promise);
+  const sweep = new Sweep();
+  const run = async (newFiles: number) => sweep.run(areasAs("ann").face, [tree], [], newFiles);
+  const both = [run(1), run(1)];
+  expect(await Promise.race([...both, nextTurn("waiting")])).toBe("waiting");
+  clean.resolve(new Set());
+  await Promise.all(both);
+  await run(10);
+  expect(cleanAmong).toHaveBeenCalledOnce();
+  await run(11);
+  expect(cleanAmong).toHaveBeenCalledTimes(2);
 });
