@@ -1,5 +1,6 @@
 /** A backup's file is complete or absent, never replaces another one by accident, and any damage is detected before it is used. */
 import { equal } from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
@@ -153,6 +154,11 @@ describe("reading", () => {
         code: "DATA_CORRUPT",
       });
     }
+  });
+
+  test.skipIf(process.platform === "win32")("names a pipe, and does not wait for its writer", () => {
+    execFileSync("mkfifo", [path]);
+    expect(() => openBackup(path)).toThrow("is a pipe");
   });
 
   test("names a file that is missing or no backup", async () => {

@@ -1,4 +1,5 @@
 /** Reads backups. Nothing is created from a backup before every byte of it was checked. */
+import { statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { noVersion, rulesNumberMax } from "../../core/rules.ts";
 import { emptyBytes } from "../../core/bytes.ts";
@@ -23,6 +24,13 @@ export function openBackup(path: string): SnapshotReader {
   let disk: NodeDisk | undefined;
   try {
     if (!isPresent(at)) throw missing(path);
+    const kind = statSync(at, { throwIfNoEntry: false });
+    if (kind?.isFIFO() || kind?.isSocket())
+      throw notDone(
+        "DENIED",
+        `${path} is a pipe, and a backup is read more than once.`,
+        "Save it to a file first.",
+      );
     disk = new NodeDisk(dirname(at), "read");
     const found = openSnapshotFile(disk, basename(at), checksum, () => disk?.close());
     if (found.kind === "missing") throw missing(path);
