@@ -311,6 +311,7 @@ describe("the gateway over a hub", () => {
       peers: [],
     };
     expect(gateway.status()).toEqual(expected);
+    expect(gateway.status("brief")).toEqual({ ...expected, digest: "" });
     expect(listener.statuses).toEqual([expected]);
     expect(gateway.problem()).toBeUndefined();
     const got: unknown[] = [];

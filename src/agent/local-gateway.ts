@@ -103,10 +103,10 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     return this.#hub.isMember;
   }
 
-  refreshStatus(done: (result: StatusResult) => void): Cancel {
+  refreshStatus(done: (result: StatusResult) => void, form?: StatusForm): Cancel {
     return this.#call(done, (settle) => {
       this.#scheduler.soon(() => {
-        const status = this.status("brief");
+        const status = this.status(form);
         settle(status === undefined ? { kind: "lost" } : { kind: "status", status });
       });
       return undefined;
@@ -146,7 +146,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
       this.closed(problem);
       return;
     }
-    const status = this.status("brief");
+    const status = this.status();
     if (status !== undefined) for (const listener of this.listeners) listener.statusChanged(status);
   }
 

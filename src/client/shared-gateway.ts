@@ -82,7 +82,7 @@ export class SharedGateway {
     const nowMs = performance.now();
     if (nowMs - this.#statusAtMs > statusAgeMsMax) {
       this.#statusAtMs = nowMs;
-      this.#inner.refreshStatus(() => {});
+      this.#inner.refreshStatus(() => {}, "brief");
     }
     const view = new GatewayView(this.#inner, this.#views, this.#onClose);
     this.#views.add(view);
@@ -152,8 +152,8 @@ class GatewayView extends AskingGateway {
     return this.#inner.status(form);
   }
 
-  refreshStatus(done: (result: StatusResult) => void): Cancel {
-    return this.#inner.refreshStatus(done);
+  refreshStatus(done: (result: StatusResult) => void, form?: StatusForm): Cancel {
+    return this.#inner.refreshStatus(done, form);
   }
 
   isMember(): boolean | undefined {

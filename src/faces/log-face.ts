@@ -223,7 +223,7 @@ export class LogHandle<S> implements Log<S> {
     const { gateway, questions } = this.#client;
     questions.requireOpen();
     // Callers read `status` next, and the gateway may have it from an earlier handle. The agent answers this first.
-    const cancel = gateway.status("brief") && gateway.refreshStatus(() => {});
+    const cancel = gateway.status("brief") && gateway.refreshStatus(() => {}, "brief");
     await questions.ask(question, { timeoutMs, signal, at: "linearizable" }).finally(cancel);
   }
 

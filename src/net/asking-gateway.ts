@@ -41,7 +41,7 @@ export abstract class AskingGateway implements Gateway {
   abstract readonly group: GroupName;
   abstract propose(commands: readonly Uint8Array[], options?: ProposeOptions): void;
   abstract status(form?: StatusForm): GroupStatus | undefined;
-  abstract refreshStatus(done: (result: StatusResult) => void): Cancel;
+  abstract refreshStatus(done: (result: StatusResult) => void, form?: StatusForm): Cancel;
   abstract now(done: (result: NowResult) => void): Cancel;
   abstract problem(): QuorateError | undefined;
   abstract close(): void;

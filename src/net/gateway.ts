@@ -225,7 +225,7 @@ export interface Gateway {
   order(order: Order, done: (result: OrderOutcome) => void): Cancel;
   /** The newest status known without asking. */
   status(form?: StatusForm): GroupStatus | undefined;
-  refreshStatus(done: (result: StatusResult) => void): Cancel;
+  refreshStatus(done: (result: StatusResult) => void, form?: StatusForm): Cancel;
   /** Whether the agent is among the members that it knows to be decided. Only a local gateway tells. */
   isMember?(): boolean | undefined;
   /**
