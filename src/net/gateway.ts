@@ -77,7 +77,7 @@ export interface GroupStatus {
   readonly rules?: RulesReport;
 }
 
-/** `brief` may leave the digest empty. For that, a machine of `defineMachine` reads its whole state. */
+/** `brief` may leave the digest empty, because a machine of `defineMachine` reads its whole state for one. Default: `whole`. */
 export type StatusForm = "brief" | "whole";
 
 export interface RulesReport {

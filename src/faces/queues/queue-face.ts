@@ -222,6 +222,7 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
 /** A `look` may take 2 ms, and the commands of other clients wait behind those that we have sent. */
 const looksAtOnce = 32;
 
+/** Page by page: a session has no room for a `look` at every queue at once. */
 async function allNoticed(table: Table, read: CheckedRead): Promise<readonly QueueState[]> {
   const all: QueueState[] = [];
   for await (const page of table.pages(read)) {
